@@ -4,11 +4,10 @@ use rove_protocol::ids::PostTag;
 
 use super::conversations::features::encryption::request_made;
 use super::conversations::features::posts::{self, Origin};
-use super::conversations::features::{flags, preferences, reading, typing};
+use super::conversations::features::{flags, pages, preferences, reading, typing};
 use super::conversations::{Conversations, lost};
 use super::decisions::{begin_log_out, sibling_leaves};
-use super::io::ReadTicket;
-use super::{Answer, CallId, Client, Command, Query};
+use super::{Answer, CallId, Client, Command};
 use crate::error::Error;
 use crate::storage::store::Change;
 
@@ -16,7 +15,7 @@ impl Client {
     /// Commands that do not return early are answered at once.
     pub(super) fn command(&mut self, call: CallId, command: Command, tag: Option<PostTag>) {
         let Self { io, link, account, conversations, .. } = self;
-        let Conversations { base, posts, feeds, pages, watches, files, encryption, linking, streamed, .. } =
+        let Conversations { base, loader, posts, feeds, fills, watches, files, encryption, linking, streamed, .. } =
             conversations;
         if let (Command::Request(..) | Command::FetchOlder(..), Some(code)) = (&command, link.closed()) {
             return io.done(call, Err(Error::Closed(code)));
@@ -63,7 +62,7 @@ impl Client {
             Command::SetAvatar(jpeg) => return account.set_avatar(io, call, jpeg),
 
             Command::Keys(command) => return encryption.command(io, base, call, command),
-            Command::Linking(command) => return linking.command(io, base, feeds, pages, call, command),
+            Command::Linking(command) => return linking.command(io, base, feeds, loader, call, command),
             Command::Lost(id, command) => {
                 lost::command(&mut base.table, io, id, command);
                 return io.done_when_stored(call, Answer::Done);
@@ -74,7 +73,7 @@ impl Client {
             Command::Post(id, draft) => return posts::post(io, base, origin, id, draft),
             Command::Cancel(id, item) => return posts::cancel(io, base, call, id, item),
             Command::Change(id, item, change) => {
-                return posts.change_item(io, base, (feeds, pages), origin, (id, item), change);
+                return posts.change_item(io, base, (feeds, loader), origin, (id, item), change);
             }
             Command::Tagged(tag, command) => return self.command(call, *command, Some(tag)),
             Command::MarkRead(id, item) => return posts::mark_read(io, base, call, id, item),
@@ -82,13 +81,11 @@ impl Client {
             Command::FindUnread { feed, items, may_fetch } => {
                 return reading::find_unread(io, base, feeds, call, (feed, items, may_fetch));
             }
-            Command::Timeline(id, before, limit) => return pages.read_timeline(io, base, call, id, before, limit),
-            Command::Message(id, seq) => return pages.load_message(io, base, call, id, seq),
-            Command::SeqAt(id, time_ms) => return pages.find_time(io, base, call, id, time_ms),
-            Command::Events(id, after, limit) => {
-                return io.read(ReadTicket::Rows(call), id, Query::After(after, limit));
-            }
-            Command::FetchOlder(id, before, limit) => return pages.fetch_older(io, call, id, before, limit),
+            Command::Timeline(id, before, limit) => return pages::read_timeline(loader, call, id, before, limit),
+            Command::Message(id, seq) => return pages::load_item(loader, call, id, seq),
+            Command::SeqAt(id, time_ms) => return pages::find_time(loader, call, id, time_ms),
+            Command::Events(id, after, limit) => return pages::read_events(loader, call, id, after, limit),
+            Command::FetchOlder(id, before, limit) => return pages::fetch_older(loader, call, id, before, limit),
             Command::SaveDraft(id, text) => return posts::save_draft(io, base, call, id, text),
             Command::UpdateDraft(id, change) => return posts::update_draft(io, base, call, id, *change),
             Command::SetNotify(id, notify) => return preferences::set_notify(io, base, call, id, notify),
@@ -100,7 +97,10 @@ impl Client {
             Command::Upload(id, file) => return files.upload(io, call, id, file),
             Command::OpenFeed(feed, shows) => feeds.open(io, base, feed, shows),
             Command::OpenList(feed, query) => feeds.open_list(io, base, feed, *query),
-            Command::More(feed, end, items) => return pages.more(io, base, feeds, call, feed, (end, items)),
+            Command::More(feed, end, items) => {
+                fills.add(feeds, feed, items);
+                return pages::more(loader, call, feed, end, items);
+            }
             Command::WatchMessages(feed, messages) => watches.open(base, feed, messages),
             Command::WatchStreamed(feed, id) => streamed.open(io, feed, id),
             Command::StopStreamed(id, message) => streamed.stop(io, id, &message),

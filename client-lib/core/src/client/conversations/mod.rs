@@ -16,7 +16,8 @@
 //! |---|---|
 //! | this one | changes of the table, and events of the link |
 //! | `events` | the events of the logs |
-//! | `answers` | answers of the server and the store, by their tickets |
+//! | `loads` | the loads of the features, with their rows and pages |
+//! | `answers` | the responses to requests, by their tickets, and the ends of writes |
 //! | `work` | the work that is due |
 //!
 //! A feature sees a change after the step that made it, but before the next event of the log and
@@ -28,6 +29,7 @@ mod base;
 mod events;
 mod exchange;
 pub(super) mod features;
+mod loads;
 mod table;
 mod work;
 
@@ -47,12 +49,13 @@ pub(super) use table::{Table, handles, lost, mentions, view, witness};
 #[derive(Debug, Default)]
 pub(super) struct Conversations {
     pub(super) base: Base,
+    pub(super) loader: features::loader::Loader,
     /// Unanswered calls of [`Command::Settle`](super::Command::Settle).
     settling: Vec<CallId>,
 
     pub(super) posts: features::posts::Posts,
     pub(super) feeds: features::feeds::Feeds,
-    pub(super) pages: features::pages::Pages,
+    pub(super) fills: features::pages::Fills,
     pub(super) watches: features::watches::Watches,
     pub(super) streamed: features::streamed::Streamed,
     pub(super) files: features::files::Files,
@@ -79,7 +82,7 @@ pub(super) struct Conversations {
 macro_rules! each_feature {
     ($all:ident, $method:ident $arguments:tt) => {
         each_feature!($all, $method $arguments:
-            feeds pages watches files expiry earlier_messages encryption linking healing calls resolving names flags
+            feeds fills watches files expiry earlier_messages encryption linking healing calls resolving names flags
             preferences counting deliveries erasures replacements last_messages shortcut streamed
         )
     };
@@ -125,6 +128,11 @@ impl Conversations {
             && self.base.exchange.doubts.is_empty()
     }
 
+    /// Returns whether a feed waits for the server, and reads from the store afterwards.
+    pub(super) fn waits_to_read(&self) -> bool {
+        self.base.exchange.scrolls.values().any(|scroll| scroll.is_for_feed)
+    }
+
     /// Handles the restore that a `Welcome` names. Returns whether the session must begin again.
     pub(super) fn cluster_restored(&mut self, io: &mut Io, restore: Restore) -> bool {
         let Some(begins_again) = self.healing.restored(io, &mut self.base, restore) else { return false };
@@ -135,6 +143,11 @@ impl Conversations {
 
     pub(super) fn link_event(&mut self, io: &mut Io, event: &LinkEvent) {
         self.base.exchange.link_event(io, &mut self.base.table, event);
+        match event {
+            LinkEvent::Ended => self.loader.session_over(),
+            LinkEvent::Migrated => self.shortcut.take(&mut self.loader),
+            _ => {}
+        }
         each_feature!(self, link_event(io, event));
     }
 }

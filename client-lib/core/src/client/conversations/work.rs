@@ -4,6 +4,7 @@ use rove_protocol::message::LineDetails;
 
 use super::Conversations;
 use super::exchange::RequestTicket;
+use super::features::pulls;
 use super::table::{Concern, Conversation};
 use crate::client::io::{Io, Session};
 use crate::client::{Answer, CallId};
@@ -18,19 +19,23 @@ impl Conversations {
         self.replacements.advance(io, &mut self.base);
         self.expiry.advance(io, &mut self.base, &mut self.feeds);
         self.react(io);
-        while let Some(line) = self.healing.advance(io, &mut self.base) {
+        while let Some(line) = self.healing.advance(io, &mut self.base, &mut self.loader) {
             let details = LineDetails::of(&line.extensions);
             self.take_line(io, line, details);
         }
         self.react(io);
         self.encryption.advance(io, &mut self.base);
-        self.resolving.advance(io, &mut self.base);
+        // A load whose wait is over may release a post.
+        self.resume_loads(io, true);
+        self.resolving.advance();
         self.react(io);
         for id in self.base.exchange.due_streams(io, &mut self.base.table, |id| self.encryption.holds_stream(id)) {
             self.base.exchange.prepare_stream(io, &mut self.base.table, id);
-            self.resolving.look_up(io, &mut self.base, id);
-            self.encryption.commit_and_seal(io, &mut self.base, &self.feeds, id);
-            self.base.exchange.send_posts(io, &mut self.base.table, id);
+            self.resolving.look_up(io, &mut self.base, &mut self.loader, id);
+            self.encryption.commit_and_seal(io, &mut self.base, &self.feeds, &mut self.loader, id);
+            if let Some(fetch) = self.base.exchange.send_posts(io, &mut self.base.table, id) {
+                self.loader.start(move |load| pulls::pull(load, fetch));
+            }
         }
         self.react(io);
         self.files.advance(io, &mut self.base, nodes, token);
@@ -38,19 +43,27 @@ impl Conversations {
         // The rest queues no changes.
         super::features::undone_blocks::advance(io, &mut self.base);
         self.preferences.advance(io, &mut self.base);
-        self.deliveries.advance(io, &mut self.base, !self.settling.is_empty());
-        self.erasures.advance(io, &mut self.base);
-        self.last_messages.advance(io, &mut self.base);
-        self.earlier_messages.advance(io, &mut self.base);
-        self.watches.advance(io, &mut self.base, &mut self.pages);
         self.streamed.advance(io, &self.base);
-        self.pages.advance(io, &mut self.base, &mut self.feeds);
-        self.posts.advance(io, &self.pages);
-        self.counting.advance(io, &mut self.base);
+        self.start_loads(io);
+        // The end of a load may make the next one due.
+        while self.resume_loads(io, true) {
+            self.start_loads(io);
+        }
         if let Some(connection) = self.base.exchange.session_id() {
             self.base.exchange.fetches.send(io, connection);
         }
         self.base.exchange.requests.time_out_calls(io);
+    }
+
+    fn start_loads(&mut self, io: &mut Io) {
+        let Self { base, loader, .. } = self;
+        self.deliveries.advance(io, base, loader, !self.settling.is_empty());
+        self.erasures.advance(io, base, loader);
+        self.last_messages.advance(io, base, loader);
+        self.earlier_messages.advance(base, loader);
+        self.watches.advance(io, base, loader);
+        self.fills.advance(base, &mut self.feeds, loader);
+        self.counting.advance(io, base, loader);
     }
 
     /// Sends the requests that are due, and answers commands whose effect has arrived.

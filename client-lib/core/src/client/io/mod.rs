@@ -25,7 +25,7 @@ use crate::storage::revisions::Revisions;
 pub(super) use output::{AccountEvent, ConversationsEvent, LinkEvent, Output, Session, StoreEvent};
 use progress::Progress;
 pub(super) use progress::{Question, Stall};
-pub(super) use reads::{Read, ReadTicket};
+pub(super) use reads::{Read, ReadStart};
 use streams::Stream;
 pub(super) use streams::{Frame, Kind};
 pub(super) use waits::RECORD_MS;
@@ -37,12 +37,6 @@ use writes::Writes;
 pub(super) const RENEW: CallId = CallId(u64::MAX - 1);
 /// The call with which the account requests tokens in the session.
 pub(super) const NEW_TOKENS: CallId = CallId(u64::MAX - 2);
-/// Loads the rest of a timeline's first list. No app waits for its answer.
-pub(super) const FILL: CallId = CallId(u64::MAX - 7);
-/// Loads a watched message from the store.
-pub(super) const WATCH_READ: CallId = CallId(u64::MAX - 8);
-/// Loads a watched message from the server, which must not delay the stored ones.
-pub(super) const WATCH_FETCH: CallId = CallId(u64::MAX - 9);
 /// The calls with which the account removes devices again.
 pub(super) const DEVICE_CHECK: CallId = CallId(u64::MAX - 16);
 
@@ -61,10 +55,10 @@ pub(super) struct Io {
     stacked: usize,
     streams: BTreeMap<StreamId, Stream>,
     writes: Writes,
-    /// At most one for each ticket.
+    /// At most one for each load.
     reads: Vec<Read>,
     /// For the reads that have begun after a failed transaction.
-    unstored: Vec<(ReadTicket, unstored::Unstored)>,
+    unstored: Vec<(CallId, unstored::Unstored)>,
     trace: Trace,
     pub(super) waits: Waits,
     pub(super) progress: Progress,
@@ -185,9 +179,7 @@ impl Io {
     }
 
     pub(super) fn done(&mut self, call: CallId, result: Result<Answer, Error>) {
-        if call != FILL {
-            self.act(Action::Done { call, result });
-        }
+        self.act(Action::Done { call, result });
     }
 
     pub(super) fn send_datagram(&mut self, connection: ConnectionId, message: &impl Message) {

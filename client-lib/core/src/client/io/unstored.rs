@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, Seq};
 
-use super::{Io, Read, ReadTicket};
+use super::{Io, Read, ReadStart};
 use crate::client::{CallId, Query, Rows};
 use crate::messages::timeline::UnavailableRange;
 use crate::small;
@@ -94,16 +94,16 @@ impl Io {
     /// Lets the read of a timeline begin although the pending changes are not stored. Returns false
     /// for other commands.
     pub(super) fn read_with_unstored(&mut self, call: CallId) -> bool {
-        let ticket = ReadTicket::Lines(call);
-        let Some(read) = self.reads.iter().find(|read| read.ticket == ticket) else { return false };
+        let is_it = |read: &&Read| read.call == call && read.start == ReadStart::AfterAttempt;
+        let Some(read) = self.reads.iter().find(is_it) else { return false };
         let Some(unstored) = Unstored::of(read.conversation, self.writes.pending()) else { return false };
-        self.unstored.push((ticket, unstored));
+        self.unstored.push((call, unstored));
         true
     }
 
     /// Returns the rows of a read, with the changes that the store has refused.
     pub(crate) fn with_unstored(&self, read: Read, rows: Rows) -> Rows {
-        match self.unstored.iter().find(|(of, _)| *of == read.ticket) {
+        match self.unstored.iter().find(|(of, _)| *of == read.call) {
             Some((_, unstored)) => unstored.add_to(rows, read.query),
             None => rows,
         }

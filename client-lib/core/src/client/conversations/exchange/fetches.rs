@@ -8,14 +8,13 @@ use rove_protocol::message::{self, Event, Fetch, FetchDown, FetchUp, Message as 
 use rove_protocol::registry::{Anchor, ErrorCode, FrameType};
 use rove_protocol::session::client as machines;
 
-use super::tickets::FetchTicket;
 use crate::client::io::{Io, Kind, Question};
-use crate::client::{Action, ConnectionId, StreamId};
+use crate::client::{Action, CallId, ConnectionId, StreamId};
 
 /// The type of a frame that every server skips (ROVE-2.6-1).
 const GREASE: FrameType = FrameType(126);
-/// The padding after a [`FetchTicket::Shortcut`]. A server sends at most three times the received
-/// bytes to a new address, in full packets. This allows four more of them.
+/// The padding after a fetch from a new address. A server sends at most three times the received
+/// bytes to that address, in full packets. This allows four more of them.
 const PADDING: usize = 1_700;
 
 #[derive(Debug)]
@@ -30,18 +29,31 @@ pub(crate) struct FetchedPage {
 /// The answer to a fetch.
 #[derive(Debug)]
 pub(crate) struct Fetched {
-    pub(crate) ticket: FetchTicket,
-    pub(crate) conversation: ConversationId,
+    /// The load that has asked.
+    pub(crate) call: CallId,
     pub(crate) page: Result<FetchedPage, ErrorCode>,
+}
+
+/// A command that waits for the events before the device's range.
+#[derive(Debug)]
+pub(crate) struct Scroll {
+    pub(crate) conversation: ConversationId,
+    /// The last seq that is not needed. Everything between it and the device's range is fetched.
+    pub(crate) wanted: Seq,
+    /// The edits of the loaded messages are among the events up to here.
+    pub(crate) edits_until: Seq,
+    /// True if a feed reads the events from the store afterwards.
+    pub(crate) is_for_feed: bool,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Fetches {
     stream: Option<StreamId>,
-    /// Each command, each stream and each other feature has at most one fetch here.
-    queue: VecDeque<(FetchTicket, FetchUp)>,
+    /// Each load has at most one fetch here.
+    queue: VecDeque<(CallId, FetchUp)>,
     /// Whether the first request of the queue was sent.
     is_sent: bool,
+    pads_next: bool,
     events: Vec<Event>,
     unavailable: Vec<Unavailable>,
 }
@@ -52,12 +64,13 @@ pub(crate) fn events_from(conversation: ConversationId, at: Seq, limit: u32, see
 }
 
 impl Fetches {
-    pub(crate) fn ask(&mut self, ticket: FetchTicket, request: FetchUp) {
-        self.queue.push_back((ticket, request));
+    pub(crate) fn ask(&mut self, call: CallId, request: FetchUp) {
+        self.queue.push_back((call, request));
     }
 
-    pub(crate) fn fetch(&mut self, ticket: FetchTicket, fetch: Fetch) {
-        self.ask(ticket, FetchUp::Fetch(fetch));
+    /// Lets [`PADDING`] follow the next request.
+    pub(crate) fn pad_next(&mut self) {
+        self.pads_next = true;
     }
 
     pub(crate) fn is_idle(&self) -> bool {
@@ -69,7 +82,7 @@ impl Fetches {
         if self.is_sent {
             return;
         }
-        let Some((ticket, request)) = self.queue.front() else { return };
+        let Some((_, request)) = self.queue.front() else { return };
         let id = match self.stream {
             Some(id) => id,
             None => io.open_stream(connection, Kind::Fetch(machines::Fetch::new())),
@@ -89,7 +102,7 @@ impl Fetches {
             FetchUp::Fetch(fetch) => fetch.put_frame(&mut stream.out),
             FetchUp::FetchRelated(fetch) => fetch.put_frame(&mut stream.out),
         }
-        if *ticket == FetchTicket::Shortcut {
+        if std::mem::take(&mut self.pads_next) {
             put_frame(GREASE, &[0; PADDING], &mut stream.out);
         }
         io.transmit(id);
@@ -119,11 +132,7 @@ impl Fetches {
         if !std::mem::take(&mut self.is_sent) {
             return None;
         }
-        let (ticket, request) = self.queue.pop_front()?;
-        let conversation = match request {
-            FetchUp::Fetch(fetch) => fetch.conversation,
-            FetchUp::FetchRelated(fetch) => fetch.conversation,
-        };
-        Some(Fetched { ticket, conversation, page: end.map(|end| FetchedPage { events, unavailable, end }) })
+        let (call, _) = self.queue.pop_front()?;
+        Some(Fetched { call, page: end.map(|end| FetchedPage { events, unavailable, end }) })
     }
 }

@@ -1,10 +1,11 @@
 //! The middle layer: the streams of the session, and the questions that wait for the server.
 //!
-//! The exchange calls only the table. It returns each answer with the ticket of its question.
+//! The exchange calls only the table. It returns each response with the ticket of its request,
+//! and each page with the id of its load.
 //!
 //! | module | contents |
 //! |---|---|
-//! | `tickets` | who has asked |
+//! | `tickets` | who has made a request |
 //! | `requests`, `refusals` | the control stream, and the texts of its errors |
 //! | `inbox`, `subscriptions`, `fetches` | the three other types of streams |
 //! | `doubts` | conversations that have to be compared with the server first |
@@ -18,6 +19,8 @@ mod subscriptions;
 mod tickets;
 mod unconfirmed;
 
+use std::collections::BTreeMap;
+
 use rove_protocol::ids::{ConversationId, MessageId, PartitionId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{Body as _, CreateDirect, Fetch, Limits};
@@ -25,20 +28,20 @@ use rove_protocol::registry::{ConversationKind, ErrorCode, Method};
 
 use super::table::{Conversation, Table, deleted};
 use crate::client::io::{Io, LinkEvent, Session};
-use crate::client::{Action, ConnectionId, Note};
+use crate::client::{Action, CallId, ConnectionId, Note};
 use crate::conversation::settings::create_notes;
 use crate::encryption::Keyring;
 use crate::outbox::Effects;
 pub(crate) use doubts::Doubt;
 use doubts::Doubts;
 use fetches::Fetches;
-pub(crate) use fetches::{Fetched, FetchedPage, events_from};
+pub(crate) use fetches::{Fetched, FetchedPage, Scroll, events_from};
 use inbox::Inbox;
 pub(crate) use refusals::{refusal_by_policy, refusal_by_preservation, refusal_of, timed_out};
 use requests::Requests;
 pub(crate) use requests::{Asked, PATIENCE_MS, is_overload, overload_ms};
 use subscriptions::Subscriptions;
-pub(crate) use tickets::{FetchTicket, Job, RequestTicket};
+pub(crate) use tickets::{Job, RequestTicket};
 
 /// The wait before a conversation is opened again if the account is not a member. An inbox entry
 /// reports a change earlier, unless it is lost.
@@ -50,10 +53,12 @@ pub(crate) struct Exchange {
     connection: Option<ConnectionId>,
     session: Option<Session>,
     closed: Option<ErrorCode>,
+    resumed_ms: u64,
     pub(crate) requests: Requests,
     pub(crate) inbox: Inbox,
     pub(crate) subscriptions: Subscriptions,
     pub(crate) fetches: Fetches,
+    pub(crate) scrolls: BTreeMap<CallId, Scroll>,
     pub(crate) doubts: Doubts,
 }
 
@@ -78,6 +83,11 @@ impl Exchange {
     /// Returns the reason why the client will never connect again.
     pub(crate) fn closed(&self) -> Option<ErrorCode> {
         self.closed
+    }
+
+    /// Returns when the last pause has ended.
+    pub(crate) fn resumed_ms(&self) -> u64 {
+        self.resumed_ms
     }
 
     /// Returns the limits of the session. Before `Welcome`, these are the limits that every server
@@ -134,7 +144,10 @@ impl Exchange {
             LinkEvent::Answered { sent_ms, inbox_version } => self.inbox.heartbeat_answered(sent_ms, inbox_version),
             LinkEvent::NetworkChanged | LinkEvent::Migrated => {}
             // Commands from the time of the pause get their full time-out.
-            LinkEvent::Resumed => self.requests.renew(io.now_ms() + PATIENCE_MS),
+            LinkEvent::Resumed => {
+                self.resumed_ms = io.now_ms();
+                self.requests.renew(io.now_ms() + PATIENCE_MS);
+            }
             LinkEvent::Closed(code) => {
                 self.closed = Some(code);
                 table.end_calls(io, code);
@@ -214,17 +227,17 @@ impl Exchange {
         }
     }
 
-    /// Numbers posts, sends what is due, and fetches new events of a large group.
-    pub(crate) fn send_posts(&mut self, io: &mut Io, table: &mut Table, id: ConversationId) {
+    /// Numbers posts, and sends what is due. Returns the request for new events of a large group.
+    pub(crate) fn send_posts(&mut self, io: &mut Io, table: &mut Table, id: ConversationId) -> Option<Fetch> {
         let mut effects = Effects::default();
         table.outbox(id).number(&mut effects);
         if !effects.changes.is_empty() {
             table.outbox_effects(io, id, effects);
         }
-        if self.subscriptions.send(io, table, id) {
+        self.subscriptions.send(io, table, id).then(|| {
             let held = table.get_or_add(id).row.held;
-            self.fetches.fetch(FetchTicket::Pull, events_from(id, held.cursor.next(), limits::PAGE_EVENTS, held.head));
-        }
+            events_from(id, held.cursor.next(), limits::PAGE_EVENTS, held.head)
+        })
     }
 
     /// Ends the fetch for a large group. A failure counts as the end of its stream.

@@ -1,6 +1,6 @@
-//! Who has asked the server. Each answer comes back with the ticket of its question.
+//! Who has made a request. Each response comes back with the ticket of its request.
 
-use rove_protocol::ids::{ConversationId, Seq};
+use rove_protocol::ids::ConversationId;
 use rove_protocol::registry::Method;
 
 use crate::client::CallId;
@@ -50,30 +50,4 @@ pub(crate) enum Job {
     Verifications(u64),
     Reading(ConversationId, u64),
     Sending(ConversationId, u64),
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum FetchTicket {
-    /// The app scrolls back.
-    Older(CallId),
-    /// A message of an older page was edited, perhaps after the device's range.
-    OlderEdits(CallId),
-    /// The app jumps to messages that the device does not have.
-    Jump(CallId),
-    /// A large group has new events, which the server does not send by itself (D14).
-    Pull,
-    /// Events are missing, and it is unknown how many of them are unread messages.
-    Count,
-    /// Unread messages are missing, and their authors wait for a receipt.
-    Deliver,
-    /// A stored text was replaced, and the device lacks the edit.
-    Edits,
-    /// The list needs this event, and the inbox entry does not contain it.
-    LastMessage(Seq),
-    /// The cluster was restored from a backup, and the client compares its events with the log.
-    Compare,
-    /// A queued post answers or edits a message that the device does not have.
-    Target,
-    /// The session has a new address, and the newest events may have gone to the old one.
-    Shortcut,
 }

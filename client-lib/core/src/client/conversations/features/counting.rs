@@ -3,13 +3,13 @@
 //! This happens for a moment after the user has read something here, until the server knows about
 //! it, and for an inbox entry without the extension `Unread`.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 
 use rove_protocol::ids::ConversationId;
 
 use super::Feature;
+use super::loader::{Handle, Load, Loader};
 use crate::client::conversations::base::Base;
-use crate::client::conversations::exchange::FetchTicket;
 use crate::client::conversations::table::{Changed, Concern, Conversation};
 use crate::client::io::{Io, LinkEvent};
 use crate::small;
@@ -25,9 +25,7 @@ pub(crate) struct Counting {
     uncounted: BTreeSet<ConversationId>,
     /// Whether the first count of this session is complete.
     is_done_once: bool,
-    /// The conversations of the current count, each with the first seq of its last page.
-    round: VecDeque<(ConversationId, Option<u64>)>,
-    is_fetching: bool,
+    round: Handle<()>,
     not_before_ms: u64,
 }
 
@@ -36,54 +34,38 @@ impl Counting {
         self.is_done_once
     }
 
-    /// Fetches the missing events of the next conversation that has to be counted.
-    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base) {
-        while base.exchange.has_all_lines() && !self.is_fetching {
-            if let Some((id, last)) = self.round.front().copied() {
-                match base.exchange.missing(&base.table, id).filter(|fetch| last != Some(fetch.at)) {
-                    Some(fetch) => {
-                        self.round[0].1 = Some(fetch.at);
-                        self.is_fetching = true;
-                        base.exchange.fetches.fetch(FetchTicket::Count, fetch);
-                    }
-                    None => self.counted_one(base),
-                }
-                continue;
-            }
-            let is_early = self.not_before_ms > io.now_ms();
-            if !self.uncounted.is_empty() && !is_early {
-                let round = std::mem::take(&mut self.uncounted);
-                self.round = round.into_iter().map(|id| (id, None)).collect();
-                self.not_before_ms = io.now_ms() + COUNT_EVERY_MS;
-                continue;
-            }
-            if !std::mem::replace(&mut self.is_done_once, true) {
-                base.table.show_list_again();
-            }
-            if is_early && !self.uncounted.is_empty() {
-                io.wake_at(self.not_before_ms);
-            }
+    /// Begins the next count, if it is due.
+    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base, loader: &mut Loader) {
+        if !base.exchange.has_all_lines() || self.round.is_running() {
             return;
         }
-    }
-
-    /// Handles the end of a fetch. A conversation whose page was not taken counts as done.
-    pub(crate) fn fetched(&mut self, base: &mut Base, is_taken: bool) {
-        self.is_fetching = false;
-        if !is_taken {
-            self.counted_one(base);
+        if !self.uncounted.is_empty() {
+            if self.not_before_ms <= io.now_ms() {
+                self.not_before_ms = io.now_ms() + COUNT_EVERY_MS;
+                let ids = std::mem::take(&mut self.uncounted);
+                self.round = loader.start(move |load| count(load, ids));
+                return;
+            }
+            io.wake_at(self.not_before_ms);
+        }
+        if !std::mem::replace(&mut self.is_done_once, true) {
+            base.table.show_list_again();
         }
     }
+}
 
-    fn counted_one(&mut self, base: &mut Base) {
-        if let Some((id, _)) = self.round.pop_front() {
-            base.table.show_again(id);
+/// Fetches the missing events of these conversations. One whose page is not taken counts as done.
+async fn count(mut load: Load, ids: BTreeSet<ConversationId>) {
+    for id in ids {
+        let mut last_at = None;
+        loop {
+            load.until(|base| base.exchange.has_all_lines()).await;
+            let Some(fetch) = load.base.exchange.missing(&load.base.table, id) else { break };
+            if last_at.replace(fetch.at) == Some(fetch.at) || load.catch_up_unread(fetch).await != Ok(true) {
+                break;
+            }
         }
-    }
-
-    fn session_over(&mut self, base: &mut Base) {
-        let uncounted = small::tree(base.table.ids_with(Concern::Uncounted));
-        *self = Counting { uncounted, ..Counting::default() };
+        load.base.table.show_again(id);
     }
 }
 
@@ -96,7 +78,8 @@ impl Feature for Counting {
 
     fn link_event(&mut self, _: &mut Io, base: &mut Base, event: &LinkEvent) {
         if let LinkEvent::Ended = event {
-            self.session_over(base);
+            self.round.cancel();
+            *self = Self { uncounted: small::tree(base.table.ids_with(Concern::Uncounted)), ..Self::default() };
         }
     }
 }

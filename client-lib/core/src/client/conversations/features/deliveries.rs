@@ -13,8 +13,9 @@ use rove_protocol::message::{Body as _, Delivered, MarkDelivered};
 use rove_protocol::registry::Method;
 
 use super::Feature;
+use super::loader::{Handle, Loader};
 use crate::client::conversations::base::Base;
-use crate::client::conversations::exchange::{FetchTicket, RequestTicket};
+use crate::client::conversations::exchange::RequestTicket;
 use crate::client::conversations::table::{Changed, Concern};
 use crate::client::io::{Io, LinkEvent};
 
@@ -37,8 +38,9 @@ pub(crate) struct Deliveries {
     due: BTreeMap<ConversationId, Due>,
     /// Whether the unread conversations from before the session are in `due`.
     has_begun: bool,
-    /// The conversation whose missing events are being fetched.
-    fetching: Option<ConversationId>,
+    /// The conversation of the last fetch.
+    fetched: ConversationId,
+    fetch: Handle<()>,
     not_before_ms: u64,
 }
 
@@ -70,7 +72,7 @@ impl Deliveries {
 
     /// Fetches the missing events of one conversation that is due, and reports those that are
     /// stored. Before the client closes, it reports what it has without a wait.
-    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base, is_closing: bool) {
+    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base, loader: &mut Loader, is_closing: bool) {
         if base.exchange.session().is_none() || !base.exchange.has_all_lines() {
             return;
         }
@@ -87,7 +89,7 @@ impl Deliveries {
             if at_ms > now_ms && !is_closing {
                 io.wake_at(at_ms);
             } else if reports.len() < limits::DELIVERIES {
-                reports.extend(self.report(io, base, id, due, is_closing));
+                reports.extend(self.report(io, base, loader, id, due, is_closing));
             }
         }
         if !reports.is_empty() {
@@ -102,6 +104,7 @@ impl Deliveries {
         &mut self,
         io: &mut Io,
         base: &mut Base,
+        loader: &mut Loader,
         id: ConversationId,
         due: Due,
         is_closing: bool,
@@ -111,14 +114,14 @@ impl Deliveries {
             return None;
         }
         if let Some(missing) = base.exchange.missing(&base.table, id).filter(|_| due.fetched == Seq(0) && !is_closing) {
-            if self.fetching.is_none() {
-                self.fetching = Some(id);
+            if !self.fetch.is_running() {
+                self.fetched = id;
                 self.due.insert(id, Due { fetched: missing.seen, ..due });
-                base.exchange.fetches.fetch(FetchTicket::Deliver, missing);
+                self.fetch = loader.start(async move |mut load| _ = load.catch_up_unread(missing).await);
             }
             return None;
         }
-        let is_fetching = self.fetching == Some(id) && !is_closing;
+        let is_fetching = self.fetch.is_running() && self.fetched == id && !is_closing;
         let conv = base.table.get(id)?;
         let is_news = conv.transit.stored > conv.transit.reported.max(conv.row.read);
         // The end of a write leads here again. A busy conversation reports the part that is stored.
@@ -135,10 +138,6 @@ impl Deliveries {
             self.plan_report(io, base, id);
         }
         is_news.then_some(Delivered::new(id, delivered))
-    }
-
-    pub(crate) fn fetched(&mut self) {
-        self.fetching = None;
     }
 }
 

@@ -6,11 +6,11 @@ use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{Body as _, Event};
 
 use super::Feature;
+use super::loader::{Handle, Load, Loader};
+use crate::client::Query;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::table::{Changed, Conversation, view};
-use crate::client::io::{Io, ReadTicket};
-use crate::client::{Query, Rows};
-use crate::error::Error;
+use crate::client::io::Io;
 use crate::event_facts::set_shown_edit;
 use crate::messages::timeline::{self, has_expired, is_in_timeline};
 
@@ -20,19 +20,13 @@ const PAGE: usize = 256;
 /// conversation with a timer would read its whole log.
 const PAGES: usize = 16;
 
-#[derive(Debug)]
-struct Search {
-    conversation: ConversationId,
-    pages: usize,
-    /// The message whose edits are being read.
-    found: Option<Event>,
-}
-
 #[derive(Debug, Default)]
 pub(crate) struct EarlierMessages {
     /// A conversation that changes during its search is here again.
     waiting: BTreeSet<ConversationId>,
-    search: Option<Search>,
+    /// The conversation of the last search.
+    searched: ConversationId,
+    search: Handle<Option<()>>,
     /// True once the searches of the start have ended.
     is_done_once: bool,
 }
@@ -42,16 +36,16 @@ fn needs_search(conv: &Conversation) -> bool {
 }
 
 impl EarlierMessages {
-    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base) {
-        while self.search.is_none()
+    pub(crate) fn advance(&mut self, base: &mut Base, loader: &mut Loader) {
+        while !self.search.is_running()
             && let Some(id) = self.waiting.pop_first()
         {
-            if let Some(conv) = base.table.get(id).filter(|conv| needs_search(conv) && !conv.row.held.is_empty()) {
-                self.search = Some(Search { conversation: id, pages: 1, found: None });
-                io.read(ReadTicket::EarlierMessage, id, Query::Before(conv.row.held.cursor.next(), PAGE));
+            if base.table.get(id).is_some_and(|conv| needs_search(conv) && !conv.row.held.is_empty()) {
+                self.searched = id;
+                self.search = loader.start(move |load| search(load, id));
             }
         }
-        if self.search.is_none()
+        if !self.search.is_running()
             && !std::mem::replace(&mut self.is_done_once, true)
             && base.exchange.session().is_some()
         {
@@ -62,33 +56,35 @@ impl EarlierMessages {
     pub(crate) fn is_done_once(&self) -> bool {
         self.is_done_once
     }
+}
 
-    pub(crate) fn read(&mut self, io: &mut Io, base: &mut Base, rows: Result<Rows, Error>) {
-        let Some(mut search) = self.search.take() else { return };
-        let id = search.conversation;
-        let Ok(Rows::Events(rows)) = rows else { return };
-        let Some(conv) = base.table.get(id) else { return };
-        if self.waiting.contains(&id) || !needs_search(conv) {
-            return;
+/// Shows the newest stored message that has not expired. Returns `None` if it gives up.
+async fn search(mut load: Load, id: ConversationId) -> Option<()> {
+    let mut before = load.base.table.get(id)?.row.held.cursor.next();
+    let mut pages = 0;
+    let message = loop {
+        let events = read(&mut load, id, Query::Before(before, PAGE)).await?;
+        pages += 1;
+        let now_ms = load.io.clock.hidden_ms();
+        if let Some(message) = events.iter().rfind(|event| is_in_timeline(event) && !has_expired(event, now_ms)) {
+            let references = read(&mut load, id, Query::Referring(message.seq, message.seq)).await?;
+            break Some(with_edits(message, &references));
         }
-        let events = view::decode(&rows).unwrap_or_default();
-        if let Some(message) = &search.found {
-            return show(io, base, id, Some(with_edits(message, &events)));
+        before = events.first().map_or(Seq(0), |event| event.seq);
+        let conv = load.base.table.get(id)?;
+        let has_unread = before > conv.row.read && conv.unread(load.base.table.me().account) > 0;
+        if events.len() < PAGE || (pages >= PAGES && !has_unread) {
+            break None;
         }
-        let oldest = events.first().map_or(Seq(0), |event| event.seq);
-        let has_unread = oldest > conv.row.read && conv.unread(base.table.me().account) > 0;
-        let has_more = events.len() == PAGE && (search.pages < PAGES || has_unread);
-        search.pages += 1;
-        search.found =
-            events.into_iter().rfind(|event| is_in_timeline(event) && !has_expired(event, io.clock.hidden_ms()));
-        let query = match &search.found {
-            Some(message) => Query::Referring(message.seq, message.seq),
-            None if has_more => Query::Before(oldest, PAGE),
-            None => return show(io, base, id, None),
-        };
-        io.read(ReadTicket::EarlierMessage, id, query);
-        self.search = Some(search);
-    }
+    };
+    show(&mut load.io, &mut load.base, id, message);
+    Some(())
+}
+
+/// Returns `None` if the store fails, or if the list has got its message in the meantime.
+async fn read(load: &mut Load, id: ConversationId, query: Query) -> Option<Vec<Event>> {
+    let rows = load.read(id, query).await.ok()?;
+    needs_search(load.base.table.get(id)?).then(|| view::decode(&rows).unwrap_or_default())
 }
 
 fn with_edits(message: &Event, references: &[Event]) -> Event {
@@ -134,6 +130,9 @@ impl Feature for EarlierMessages {
         let Some(conv) = base.table.get(id) else { return };
         if needs_search(conv) {
             self.waiting.insert(id);
+            if self.searched == id {
+                self.search.cancel();
+            }
         }
         if conv.transit.earlier_last.is_some() {
             base.table.edit(id).transit.earlier_last = None;

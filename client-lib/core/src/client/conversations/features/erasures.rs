@@ -12,13 +12,13 @@ use rove_protocol::message::{self, Body as _, Fetch, GetErasures, JournalCursor,
 use rove_protocol::registry::{ErasureKind, ErrorCode, Method};
 
 use super::Feature;
+use super::loader::{Handle, Load, Loader};
+use crate::client::Query;
 use crate::client::conversations::base::Base;
-use crate::client::conversations::exchange::{FetchTicket, RequestTicket};
+use crate::client::conversations::exchange::RequestTicket;
 use crate::client::conversations::table::erasing;
 use crate::client::conversations::table::{Changed, view};
-use crate::client::io::{Io, LinkEvent, ReadTicket};
-use crate::client::{Query, Rows};
-use crate::error::Error;
+use crate::client::io::{Io, LinkEvent};
 use crate::messages::erasure::Erasure;
 use crate::outbox::Pending;
 use crate::storage::record::JournalProgress;
@@ -48,10 +48,11 @@ pub(crate) struct Erasures {
     asked: Vec<JournalCursor>,
     /// The conversations in which a text was erased for an edit that the device lacks.
     edited: BTreeSet<ConversationId>,
-    is_fetching: bool,
+    fetch: Handle<()>,
     /// The edits of the last answer. Only their stored events prove the encrypted ones, and tell
     /// which previews of web pages stay.
     unproven: Vec<(ConversationId, Seq)>,
+    proof: Handle<()>,
     /// True once the first erasures of the session are done. `is_up_to_date` waits for it.
     is_done_once: bool,
 }
@@ -61,31 +62,30 @@ impl Erasures {
         self.is_done_once
     }
 
-    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base) {
-        if !io.has_read(ReadTicket::Edit)
-            && let Some((id, edit)) = self.unproven.pop()
-        {
-            io.read(ReadTicket::Edit, id, Query::After(Seq(edit.0.saturating_sub(1)), 1));
+    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base, loader: &mut Loader) {
+        if !self.unproven.is_empty() && !self.proof.is_running() {
+            let edits = std::mem::take(&mut self.unproven);
+            self.proof = loader.start(move |load| erase_replaced(load, edits));
         }
-        if !self.asked.is_empty() || io.has_read(ReadTicket::Edit) || !base.exchange.has_all_lines() {
+        if !self.asked.is_empty() || self.proof.is_running() || !base.exchange.has_all_lines() {
             return;
         }
         if !self.due.is_empty() && base.exchange.session().is_some() {
             self.ask(io, base);
         }
-        while !self.is_fetching
+        while !self.fetch.is_running()
             && let Some(id) = self.edited.pop_first()
         {
             if let Some(fetch) = base.exchange.rest(&base.table, id) {
                 // An edit after the known head may have replaced the missing one by now.
                 let fetch = Fetch { limit: limits::PAGE_EVENTS, ..fetch };
-                base.exchange.fetches.fetch(FetchTicket::Edits, fetch);
-                self.is_fetching = true;
+                self.fetch = loader.start(async move |mut load| _ = load.catch_up(fetch).await);
             }
         }
         // The inbox may have overtaken `Welcome`.
-        let is_idle =
-            self.asked.is_empty() && !self.is_fetching && (self.due.is_empty() || base.exchange.session().is_some());
+        let is_idle = self.asked.is_empty()
+            && !self.fetch.is_running()
+            && (self.due.is_empty() || base.exchange.session().is_some());
         if is_idle && !std::mem::replace(&mut self.is_done_once, true) {
             base.table.show_list_again();
         }
@@ -169,18 +169,15 @@ impl Erasures {
         }
         base.table.store_row(io, id);
     }
-
-    /// Handles the end of the fetch for missing edits.
-    pub(crate) fn fetched(&mut self) {
-        self.is_fetching = false;
-    }
 }
 
-/// Erases what a stored edit replaces. An earlier release or an archive may have stored it.
-pub(crate) fn edit_read(io: &mut Io, conversation: ConversationId, rows: Result<Rows, Error>) {
-    let Ok(Rows::Events(rows)) = rows else { return };
-    for erasure in view::decode(&rows).unwrap_or_default().iter().filter_map(Erasure::of) {
-        io.write(Change::Erase { conversation, erasure });
+/// Erases what these stored edits replace. An earlier release or an archive may have stored them.
+async fn erase_replaced(mut load: Load, edits: Vec<(ConversationId, Seq)>) {
+    for (conversation, edit) in edits.into_iter().rev() {
+        let rows = load.read(conversation, Query::After(Seq(edit.0.saturating_sub(1)), 1)).await;
+        for erasure in rows.and_then(|rows| view::decode(&rows)).unwrap_or_default().iter().filter_map(Erasure::of) {
+            load.io.write(Change::Erase { conversation, erasure });
+        }
     }
 }
 
@@ -215,7 +212,8 @@ impl Feature for Erasures {
 
     fn link_event(&mut self, _: &mut Io, _: &mut Base, event: &LinkEvent) {
         if let LinkEvent::Ended = event {
-            (self.asked, self.is_fetching, self.is_done_once) = (Vec::new(), false, false);
+            self.asked = Vec::new();
+            self.is_done_once = false;
             self.due.values_mut().for_each(|due| due.at_ms = 0);
         }
     }

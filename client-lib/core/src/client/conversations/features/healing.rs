@@ -18,18 +18,18 @@
 //! `NotFound` starts the comparison of one conversation.
 
 use rove_protocol::ids::{AccountId, ConversationId, MessageId, PostTag, Seq};
-use rove_protocol::message::{Body as _, ConversationInfo, Event, InboxLine, KnownEvent, Restore, Settings};
-use rove_protocol::registry::{ErrorCode, Role};
+use rove_protocol::message::{Body as _, ConversationInfo, Event, FetchUp, InboxLine, KnownEvent, Restore, Settings};
+use rove_protocol::registry::Role;
 
 use super::Feature;
+use super::loader::{Handle, Load, Loader};
 use crate::client::conversations::base::Base;
-use crate::client::conversations::exchange::{Doubt, FetchTicket, FetchedPage, overload_ms};
+use crate::client::conversations::exchange::{Doubt, overload_ms};
 use crate::client::conversations::table::{Changed, lost, witness};
-use crate::client::io::{ConversationsEvent, Io, LinkEvent, Output, ReadTicket};
-use crate::client::{Action, Note, Query, Rows};
+use crate::client::io::{ConversationsEvent, Io, LinkEvent, Output};
+use crate::client::{Action, Note, Query};
 use crate::conversation::consent::Standing;
 use crate::conversation::preference::{Flags, Preference};
-use crate::error::Error;
 use crate::messages::timeline::has_expired;
 use crate::outbox::Effects;
 use crate::storage::comparison::{Comparison, Difference, Step, id_of};
@@ -44,9 +44,9 @@ const RETRY_MS: u32 = 1_000;
 pub(crate) struct Healing {
     /// True until the restore is in the store, which happens after the last comparison.
     is_unfinished: bool,
-    current: Option<Comparison>,
-    /// True while the current comparison waits for a read of the store or a page of the server.
-    is_waiting: bool,
+    /// The conversation of the comparison.
+    current: Option<ConversationId>,
+    comparison: Handle<Option<Difference>>,
     /// The handles from before the restore, ascending by account, until it is finished.
     handles: Vec<(AccountId, String)>,
 }
@@ -61,8 +61,9 @@ impl Healing {
         let is_empty = !base.exchange.inbox.forget_cursors(io) && base.table.iter().next().is_none();
         base.exchange.doubts.doubt_all(&base.table);
         let names = base.table.profiles().names().values();
-        let handles = names.map(|info| (info.account, info.handle.clone())).collect();
-        *self = Healing { is_unfinished: true, handles, ..Healing::default() };
+        self.handles = names.map(|info| (info.account, info.handle.clone())).collect();
+        self.stop_comparing();
+        self.is_unfinished = true;
         for id in base.table.ids() {
             base.table.show_again(id);
             base.table.record(id, Changed::Healing);
@@ -81,9 +82,8 @@ impl Healing {
         let head = KnownEvent { seq: line.head, message_id: line.last_message_id };
         let is_same = head == KnownEvent { seq: conv.row.held.head, message_id: conv.row.last_message_id }
             && conv.outbox.acknowledged().all(|posted| posted.message_id <= head.message_id);
-        let is_current = self.current.as_ref().is_some_and(|current| current.conversation == id);
         doubt.line = Some(line);
-        if is_same && !doubt.is_refused && !is_current {
+        if is_same && !doubt.is_refused && self.current != Some(id) {
             return heal(io, base, id, &Difference::none_up_to(head));
         }
         None
@@ -92,32 +92,35 @@ impl Healing {
     /// Ends the doubt about a conversation that the device drops.
     pub(crate) fn cancel(&mut self, base: &mut Base, id: ConversationId) {
         base.exchange.doubts.end(id);
-        self.current.take_if(|current| current.conversation == id);
+        if self.current == Some(id) {
+            self.stop_comparing();
+        }
+    }
+
+    fn stop_comparing(&mut self) {
+        self.current = None;
+        self.comparison.cancel();
     }
 
     /// Continues the comparisons. Stops at an inbox entry that no longer waits, and returns it.
-    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base) -> Option<InboxLine> {
+    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base, loader: &mut Loader) -> Option<InboxLine> {
         // Until the inbox is complete, its entries may make comparisons unnecessary.
         if base.exchange.session().is_none() || (self.is_unfinished && !base.exchange.inbox.is_synced()) {
             return None;
         }
-        // A read of an earlier session may still be under way.
-        while !self.is_waiting && !io.has_read(ReadTicket::Comparison) {
-            let Some(comparison) = self.current.take().or_else(|| next_comparison(io, base)) else { break };
-            let id = comparison.conversation;
-            match comparison.step() {
-                Step::Read(before, limit) => io.read(ReadTicket::Comparison, id, Query::Before(before, limit)),
-                Step::Fetch(fetch) => base.exchange.fetches.fetch(FetchTicket::Compare, fetch),
-                Step::Rescue(after, limit) => io.read(ReadTicket::Comparison, id, Query::After(after, limit)),
-                Step::Done => {
-                    self.keep_opened(io, base, id, &comparison.difference);
-                    match heal(io, base, id, &comparison.difference) {
-                        Some(line) => return Some(line),
-                        None => continue,
-                    }
+        if !self.comparison.is_running() {
+            if let Some(id) = self.current.take()
+                && let Some(Some(difference)) = self.comparison.take()
+            {
+                self.keep_opened(io, base, id, &difference);
+                if let Some(line) = heal(io, base, id, &difference) {
+                    return Some(line);
                 }
             }
-            (self.current, self.is_waiting) = (Some(comparison), true);
+            if let Some(comparison) = next_comparison(io, base) {
+                self.current = Some(comparison.conversation);
+                self.comparison = loader.start(move |load| compare(load, comparison));
+            }
         }
         if base.exchange.doubts.is_empty() && std::mem::take(&mut self.is_unfinished) {
             io.write(Change::Inbox(RESTORE, MessageId(io.restored_ms)));
@@ -148,44 +151,32 @@ impl Healing {
         lost::change(&mut base.table, io, id, |lost| lost.log_replaced(common));
         lost::keep(&mut base.table, io, id, messages);
     }
+}
 
-    /// Returns the comparison that has waited for an answer.
-    fn answered_comparison(&mut self) -> Option<&mut Comparison> {
-        self.is_waiting = false;
-        self.current.as_mut()
-    }
-
-    pub(crate) fn read(&mut self, io: &mut Io, base: &mut Base, rows: Result<Rows, Error>) {
-        let Ok(Rows::Events(rows)) = rows else { return self.compare_later(io, base) };
+/// Compares the logs. If the store or the server fails, the comparison begins again later.
+async fn compare(mut load: Load, mut comparison: Comparison) -> Option<Difference> {
+    let id = comparison.conversation;
+    loop {
+        let query = match comparison.step() {
+            Step::Read(before, limit) => Query::Before(before, limit),
+            Step::Rescue(after, limit) => Query::After(after, limit),
+            Step::Fetch(fetch) => {
+                match load.fetch_unchecked(FetchUp::Fetch(fetch)).await {
+                    Ok(page) => comparison.page(&page.events, &page.unavailable),
+                    Err(code) if comparison.refused(code) => {}
+                    Err(_) => break,
+                }
+                continue;
+            }
+            Step::Done => return Some(comparison.difference),
+        };
+        let Ok(rows) = load.read(id, query).await else { break };
         let seqs = rows.first().zip(rows.last()).map(|(first, last)| (first.0, last.0));
         // A damaged event must not stop the healing.
-        let events = rows.into_iter().filter_map(|(_, encoded)| Event::decode_body(encoded).ok()).collect();
-        if let Some(comparison) = self.answered_comparison() {
-            comparison.read(seqs, events);
-        }
+        comparison.read(seqs, rows.into_iter().filter_map(|(_, encoded)| Event::decode_body(encoded).ok()).collect());
     }
-
-    pub(crate) fn fetched(&mut self, io: &mut Io, base: &mut Base, page: Result<FetchedPage, ErrorCode>) {
-        match (self.answered_comparison(), page) {
-            (Some(comparison), Ok(page)) => comparison.page(&page.events, &page.unavailable),
-            (comparison, Err(code)) => {
-                if !comparison.is_some_and(|comparison| comparison.refused(code)) {
-                    self.compare_later(io, base);
-                }
-            }
-            (None, Ok(_)) => {}
-        }
-    }
-
-    /// Gives up the current comparison for now, because the store or the server has failed.
-    fn compare_later(&mut self, io: &mut Io, base: &mut Base) {
-        let not_before_ms = io.now_ms() + overload_ms(io, RETRY_MS);
-        let id = self.answered_comparison().map(|comparison| comparison.conversation);
-        self.current = None;
-        if let Some(doubt) = id.and_then(|id| base.exchange.doubts.get_mut(id)) {
-            doubt.not_before_ms = not_before_ms;
-        }
-    }
+    load.base.exchange.doubts.get_mut(id)?.not_before_ms = load.io.now_ms() + overload_ms(&mut load.io, RETRY_MS);
+    None
 }
 
 /// Begins to compare a doubted conversation. Those that need a stream go first.
@@ -280,7 +271,7 @@ impl Feature for Healing {
         lost::request_authors(&mut base.table, io);
         if let LinkEvent::Ended = event {
             // The node of the next session may lag, so the comparison begins again.
-            (self.current, self.is_waiting) = (None, false);
+            self.stop_comparing();
         }
     }
 }

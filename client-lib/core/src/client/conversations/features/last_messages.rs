@@ -14,13 +14,13 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, ErrorCode};
 
 use super::Feature;
+use super::loader::{Handle, Load, Loader};
+use crate::client::Query;
 use crate::client::conversations::base::Base;
-use crate::client::conversations::exchange::{FetchTicket, events_from, is_overload};
+use crate::client::conversations::exchange::{events_from, is_overload};
 use crate::client::conversations::table::{Changed, Conversation, view};
-use crate::client::io::{Io, LinkEvent, ReadTicket};
-use crate::client::{Query, Rows};
+use crate::client::io::{Io, LinkEvent};
 use crate::encryption::{IS_BUILT, Protection};
-use crate::error::Error;
 
 /// The newest conversations that lack events are served first: about two screens. Older ones follow
 /// as these are done.
@@ -56,10 +56,12 @@ pub(crate) struct LastMessages {
     older_until_ms: Option<u64>,
     /// The conversations whose last message waits for a read of the store.
     closed: BTreeSet<ConversationId>,
+    read: Handle<()>,
     /// True once the client has received, or failed to fetch, the first missing events of the
     /// session. `is_up_to_date` waits for it.
     is_done_once: bool,
-    is_fetching: bool,
+    /// The result names the event.
+    fetch: Handle<(ConversationId, Seq, Result<(), ErrorCode>)>,
     not_before_ms: u64,
 }
 
@@ -76,8 +78,10 @@ fn closed_last(base: &Base, id: ConversationId) -> Option<&Event> {
 }
 
 /// Takes the stored text of a closed last message, with its changes.
-pub(crate) fn read(io: &mut Io, base: &mut Base, id: ConversationId, rows: Result<Rows, Error>) {
-    let (Some(closed), Ok(Rows::Events(rows))) = (closed_last(base, id), rows) else { return };
+async fn read_closed(mut load: Load, id: ConversationId, seq: Seq) {
+    let Ok(rows) = load.read(id, Query::After(Seq(seq.0.saturating_sub(1)), STORED_EVENTS)).await else { return };
+    let base = &mut load.base;
+    let Some(closed) = closed_last(base, id) else { return };
     let events = view::stored_events(&base.table, id, rows).unwrap_or_default();
     let (Some(first), Some(newest)) = (events.first(), events.last()) else { return };
     if first.seq == closed.seq
@@ -89,7 +93,7 @@ pub(crate) fn read(io: &mut Io, base: &mut Base, id: ConversationId, rows: Resul
         for stored in &events {
             conv.change_last(&stored.event);
         }
-        base.table.store_row(io, id);
+        base.table.store_row(&mut load.io, id);
         base.table.show_list_again();
     }
 }
@@ -132,14 +136,17 @@ impl LastMessages {
     }
 
     /// Moves the inbox cursors that wait for nothing, and fetches the next event that is due.
-    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base) {
+    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base, loader: &mut Loader) {
         while IS_BUILT
-            && !io.has_read(ReadTicket::LastMessage)
+            && !self.read.is_running()
             && let Some(id) = self.closed.pop_first()
         {
-            if let Some(last) = closed_last(base, id) {
-                io.read(ReadTicket::LastMessage, id, Query::After(Seq(last.seq.0.saturating_sub(1)), STORED_EVENTS));
+            if let Some(seq) = closed_last(base, id).map(|last| last.seq) {
+                self.read = loader.start(move |load| read_closed(load, id, seq));
             }
+        }
+        if let Some((id, seq, result)) = self.fetch.take() {
+            self.fetched(io, id, seq, result);
         }
         if !base.exchange.inbox.is_synced() {
             return;
@@ -147,7 +154,7 @@ impl LastMessages {
         self.remove_arrived(base);
         let is_held = |partition| self.wanted.iter().any(|one| one.partition == partition);
         base.exchange.inbox.store_cursors(io, is_held);
-        if self.is_fetching || !base.exchange.doubts.is_empty() {
+        if self.fetch.is_running() || !base.exchange.doubts.is_empty() {
             return;
         }
         let mut is_done = true;
@@ -160,8 +167,9 @@ impl LastMessages {
             } else if base.exchange.subscriptions.has_stream(id) && seq > held.cursor {
                 is_done = false;
             } else {
-                (self.is_fetching, self.not_before_ms) = (true, io.now_ms() + FETCH_EVERY_MS);
-                base.exchange.fetches.fetch(FetchTicket::LastMessage(seq), events_from(id, seq, 1, held.head));
+                self.not_before_ms = io.now_ms() + FETCH_EVERY_MS;
+                let fetch = events_from(id, seq, 1, held.head);
+                self.fetch = loader.start(async move |mut load| (id, seq, load.fetch_to_list(fetch).await));
                 is_done = false;
                 break;
             }
@@ -187,10 +195,9 @@ impl LastMessages {
     }
 
     /// Handles the end of the fetch for the event `seq`.
-    pub(crate) fn fetched(&mut self, io: &Io, id: ConversationId, seq: Seq, refusal: Option<ErrorCode>) {
-        self.is_fetching = false;
+    fn fetched(&mut self, io: &Io, id: ConversationId, seq: Seq, result: Result<(), ErrorCode>) {
         let Some(one) = self.wanted.iter_mut().find(|one| one.conversation == id) else { return };
-        if refusal.is_some_and(is_overload) {
+        if result.is_err_and(is_overload) {
             one.at_ms = io.now_ms() + FETCH_EVERY_MS;
         } else {
             one.seqs.retain(|wanted| *wanted != seq);

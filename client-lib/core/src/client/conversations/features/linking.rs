@@ -6,11 +6,12 @@ use rove_protocol::ids::{ConversationId, Seq};
 
 use super::Feature;
 use super::feeds::Feeds;
-use super::pages::{Pages, RELOADED_ITEMS};
+use super::loader::Loader;
+use super::pages::{self, RELOADED_ITEMS};
 use crate::archive::{HistoryProgress, LinkingCommand};
 use crate::client::conversations::base::Base;
-use crate::client::conversations::table::Changed;
-use crate::client::io::{Io, ReadTicket};
+use crate::client::conversations::table::{Changed, view};
+use crate::client::io::{Io, ReadStart};
 use crate::client::{Answer, CallId, Query};
 use crate::encryption::EncryptionStatus;
 use crate::feed::timeline::End;
@@ -34,7 +35,7 @@ impl Linking {
         io: &mut Io,
         base: &mut Base,
         feeds: &mut Feeds,
-        pages: &mut Pages,
+        loader: &mut Loader,
         call: CallId,
         command: LinkingCommand,
     ) {
@@ -70,11 +71,15 @@ impl Linking {
                 base.exchange.subscriptions.wake(io, id);
                 io.done(call, Ok(Answer::Done));
             }
-            LinkingCommand::Events(id, after, limit) => {
-                io.read(ReadTicket::Archived(call), id, Query::After(after, limit));
-            }
-            LinkingCommand::Ranges(id, from, to) => io.read(ReadTicket::Rows(call), id, Query::Unavailable(from, to)),
-            LinkingCommand::Fetch(id, last, limit) => pages.fetch_page(io, base, call, id, last, limit),
+            // An archive also has the texts that a doubtful clock hides.
+            LinkingCommand::Events(id, after, limit) => loader.answer(call, async move |mut load| {
+                let rows = load.read(id, Query::After(after, limit)).await?;
+                view::stored_events(&load.base.table, id, rows).map(Answer::Events)
+            }),
+            LinkingCommand::Ranges(id, from, to) => loader.answer(call, async move |mut load| {
+                Ok(Answer::Log(Vec::new(), load.read_ranges(ReadStart::AfterWrites, id, from, to).await?))
+            }),
+            LinkingCommand::Fetch(id, last, limit) => pages::fetch_page(loader, call, id, last, limit),
             LinkingCommand::Write(merged) => {
                 let erased_at = self.erased_at.get(&merged.conversation);
                 let is_written = erased_at.is_none_or(|seq| *seq <= merged.checked) && base.table.import(io, &merged);
@@ -84,7 +89,7 @@ impl Linking {
                 if let Some((_, timeline)) = feeds.timeline(feed) {
                     timeline.restart();
                 }
-                pages.more(io, base, feeds, call, feed, (End::Older, RELOADED_ITEMS));
+                pages::more(loader, call, feed, End::Older, RELOADED_ITEMS);
             }
         }
     }

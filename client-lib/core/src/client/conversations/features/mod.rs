@@ -1,10 +1,11 @@
 //! The top layer. A feature keeps its state private, and acts through the table and the exchange.
 //!
-//! Features do not call each other, with two exceptions: those that need `feeds` or `pages` get
-//! them as arguments.
+//! Features do not call each other, with three exceptions: those that need `feeds` or the `loader`
+//! get them as arguments, and a load may use `pages`.
 //!
 //! | module | contents |
 //! |---|---|
+//! | `loader` | runs the `async` functions that read the store and fetch pages |
 //! | `posts` | posts, edits, deletions and reactions, also before a message is posted |
 //! | `resolving` | the mentions of queued posts |
 //! | `feeds` | lists that the app receives as changes |
@@ -24,6 +25,7 @@
 //! | `counting` | missing events that may be unread messages |
 //! | `deliveries` | reports of stored messages, for conversations without a stream |
 //! | `last_messages` | last messages that inbox entries name and do not contain |
+//! | `pulls` | the new events of large groups |
 //! | `shortcut` | events that went to the old address of the session |
 //! | `erasures` | texts that were erased without an event for this device |
 //! | `replacements` | old texts that stay on the screen until their edits arrive |
@@ -43,10 +45,12 @@ pub(crate) mod flags;
 pub(crate) mod healing;
 pub(crate) mod last_messages;
 pub(crate) mod linking;
+pub(crate) mod loader;
 pub(crate) mod names;
 pub(crate) mod pages;
 pub(crate) mod posts;
 pub(crate) mod preferences;
+pub(crate) mod pulls;
 pub(crate) mod reading;
 pub(crate) mod replacements;
 pub(crate) mod resolving;

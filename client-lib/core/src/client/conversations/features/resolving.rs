@@ -17,11 +17,10 @@ use rove_protocol::message::{
 use rove_protocol::registry::{ContentType, ErrorCode, EventKind, Method, PostExtension};
 
 use super::Feature;
+use super::loader::{Handle, Load, Loader};
 use crate::accounts::people::{FoundPeople, PeopleOptions};
 use crate::client::conversations::base::Base;
-use crate::client::conversations::exchange::{
-    FetchTicket, FetchedPage, RequestTicket, events_from, is_overload, overload_ms,
-};
+use crate::client::conversations::exchange::{RequestTicket, events_from, is_overload};
 use crate::client::conversations::table::{Table, mentions};
 use crate::client::io::{Io, LinkEvent};
 use crate::event_facts::received;
@@ -37,12 +36,7 @@ const PAGES: usize = 10;
 
 #[derive(Debug)]
 enum Step {
-    /// The message at this seq is being fetched.
-    Target(Seq),
-    /// The last edit of this message is being fetched, because it has the text and the data.
-    LastEdit(Box<Event>),
-    /// The server is overloaded. The fetch is repeated at this time.
-    Resting(u64),
+    Target(Handle<()>),
     Handles(LookUp),
 }
 
@@ -62,22 +56,13 @@ struct LookUp {
 pub(crate) struct Resolving(BTreeMap<ConversationId, Step>);
 
 impl Resolving {
-    /// Ends the rests that are over.
-    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base) {
-        self.0.retain(|id, step| {
-            let Step::Resting(until_ms) = *step else { return true };
-            let rests = io.now_ms() < until_ms;
-            if rests {
-                io.wake_at(until_ms);
-            } else {
-                base.exchange.subscriptions.touch(*id);
-            }
-            rests
-        });
+    /// Forgets the fetches that have ended.
+    pub(crate) fn advance(&mut self) {
+        self.0.retain(|_, step| !matches!(step, Step::Target(fetch) if !fetch.is_running()));
     }
 
     /// Asks for what the next posts of a conversation lack.
-    pub(crate) fn look_up(&mut self, io: &mut Io, base: &mut Base, id: ConversationId) {
+    pub(crate) fn look_up(&mut self, io: &mut Io, base: &mut Base, loader: &mut Loader, id: ConversationId) {
         if self.0.contains_key(&id) {
             return;
         }
@@ -85,9 +70,8 @@ impl Resolving {
         let mut user_ids = Vec::new();
         for (post, open) in base.table.get_or_add(id).outbox.to_resolve() {
             if open.lacks_target {
-                let (seq, head) = (post.draft.refers_to, base.table.get_or_add(id).row.held.head);
-                base.exchange.fetches.fetch(FetchTicket::Target, events_from(id, seq, 1, seq.min(head)));
-                self.0.insert(id, Step::Target(seq));
+                let seq = post.draft.refers_to;
+                self.0.insert(id, Step::Target(loader.start(move |load| resolve_target(load, id, seq))));
                 return;
             }
             let (mut handles, mut ids) = unknown(base, &post, &open);
@@ -172,64 +156,68 @@ impl Resolving {
         self.0.remove(&id);
         base.exchange.subscriptions.touch(id);
     }
+}
 
-    pub(crate) fn fetched(
-        &mut self,
-        io: &mut Io,
-        base: &mut Base,
-        id: ConversationId,
-        page: Result<FetchedPage, ErrorCode>,
-    ) {
-        let (seq, replaced) = match self.0.remove(&id) {
-            Some(Step::Target(seq)) => (seq, None),
-            Some(Step::LastEdit(message)) => (message.seq, Some(message)),
-            _ => return,
-        };
-        if page.as_ref().is_err_and(|code| is_overload(*code)) {
-            self.0.insert(id, Step::Resting(io.now_ms() + overload_ms(io, 0)));
-            return;
+/// Completes the posts that answer or edit the message at `seq`. After an overload, the next
+/// look-up begins again.
+async fn resolve_target(mut load: Load, id: ConversationId, seq: Seq) {
+    let mut target = None;
+    match fetch_target(&mut load, id, seq, &mut target).await {
+        Err(code) if is_overload(code) => load.back_off().await,
+        _ => complete_posts(&mut load.io, &mut load.base.table, id, seq, target.as_ref()),
+    }
+    load.base.exchange.subscriptions.touch(id);
+}
+
+/// Fetches a message into `target`. If a post keeps its data, the message gets its last edit,
+/// which has the text and the data. After a refusal, `target` has what has arrived before.
+async fn fetch_target(
+    load: &mut Load,
+    id: ConversationId,
+    seq: Seq,
+    target: &mut Option<Event>,
+) -> Result<(), ErrorCode> {
+    let head = load.base.table.get_or_add(id).row.held.head;
+    let mut page = load.fetch(FetchUp::Fetch(events_from(id, seq, 1, seq.min(head)))).await?;
+    *target = page.events.into_iter().map(received).find(|event| event.seq == seq);
+    let mut after = seq;
+    let keeps_data = |(post, _): &(Item, Unresolved)| post.draft.state.keeps_data && post.draft.refers_to == seq;
+    while let Some(message) = target
+        && message.extensions.has(PostExtension::Replaced)
+        && load.base.table.outbox(id).privacy() == Privacy::Plain
+        && after < page.end.head
+        && load.base.table.outbox(id).to_resolve().iter().any(keeps_data)
+    {
+        let limit = limits::PAGE_EVENTS;
+        let fetch = FetchRelated { conversation: id, first: seq, last: seq, after, limit, seen: page.end.head };
+        page = load.fetch(FetchUp::FetchRelated(fetch)).await?;
+        *message = newest(message, page.events.into_iter().map(received).collect::<Vec<_>>().iter());
+        after = page.end.last;
+        if after <= seq {
+            break;
         }
-        let (events, end) = page.map(|page| (page.events, Some(page.end))).unwrap_or_default();
-        let mut events = events.into_iter().map(received);
-        let (target, after) = match replaced {
-            None => (events.find(|event| event.seq == seq), Some(seq)),
-            Some(message) => {
-                let last = end.as_ref().map(|end| end.last).filter(|last| *last > seq);
-                (Some(newest(&message, events.collect::<Vec<_>>().iter())), last)
-            }
-        };
-        let is_plain = base.table.outbox(id).privacy() == Privacy::Plain;
-        let keeps_data = |(post, _): &(Item, Unresolved)| post.draft.state.keeps_data && post.draft.refers_to == seq;
-        if let (Some(message), Some(after), Some(end)) = (&target, after, end)
-            && message.extensions.has(PostExtension::Replaced)
-            && is_plain
-            && after < end.head
-            && base.table.outbox(id).to_resolve().iter().any(keeps_data)
-        {
-            let limit = limits::PAGE_EVENTS;
-            let fetch = FetchRelated { conversation: id, first: seq, last: seq, after, limit, seen: end.head };
-            base.exchange.fetches.ask(FetchTicket::Target, FetchUp::FetchRelated(fetch));
-            self.0.insert(id, Step::LastEdit(Box::new(message.clone())));
-            return;
+    }
+    Ok(())
+}
+
+fn complete_posts(io: &mut Io, table: &mut Table, id: ConversationId, seq: Seq, target: Option<&Event>) {
+    let is_plain = table.outbox(id).privacy() == Privacy::Plain;
+    for (Item { local, mut draft, .. }, mut open) in table.outbox(id).to_resolve() {
+        if !std::mem::take(&mut open.lacks_target) || draft.refers_to != seq {
+            continue;
         }
-        for (Item { local, mut draft, .. }, mut open) in base.table.outbox(id).to_resolve() {
-            if !std::mem::take(&mut open.lacks_target) || draft.refers_to != seq {
-                continue;
+        if draft.kind == EventKind::Edit {
+            draft.state.unresolved = None;
+            if let Some(message) = target {
+                draft = edit_of(table, message, is_plain, draft);
             }
-            if draft.kind == EventKind::Edit {
-                draft.state.unresolved = None;
-                if let Some(message) = &target {
-                    draft = edit_of(&base.table, message, is_plain, draft);
-                }
-            } else {
-                if let Some(message) = &target {
-                    open.answers(&mut draft, (message.author, thread_of(message)), base.table.me().account);
-                }
-                draft = mentions::resolved(&base.table, draft, open);
+        } else {
+            if let Some(message) = target {
+                open.answers(&mut draft, (message.author, thread_of(message)), table.me().account);
             }
-            store(io, &mut base.table, id, local, draft);
+            draft = mentions::resolved(table, draft, open);
         }
-        base.exchange.subscriptions.touch(id);
+        store(io, table, id, local, draft);
     }
 }
 

@@ -7,12 +7,14 @@
 //! The server may send only a few packets to a new address, so one conversation gets the shortcut.
 
 use rove_protocol::ids::ConversationId;
+use rove_protocol::message::FetchUp;
 
 use super::Feature;
+use super::loader::{Load, Loader};
 use crate::client::conversations::base::Base;
-use crate::client::conversations::exchange::{FetchTicket, events_from};
+use crate::client::conversations::exchange::events_from;
 use crate::client::conversations::table::Changed;
-use crate::client::io::{Io, LinkEvent};
+use crate::client::io::Io;
 
 /// Limit of fetched events: about as many short messages as fit these packets.
 const EVENTS: u32 = 12;
@@ -23,8 +25,37 @@ pub(crate) struct Shortcut {
     liveliest: Option<ConversationId>,
 }
 
+impl Shortcut {
+    /// Fetches the newest events, after the session has moved.
+    pub(crate) fn take(&self, loader: &mut Loader) {
+        let liveliest = self.liveliest;
+        loader.start(move |load| fetch_newest(load, liveliest));
+    }
+}
+
+async fn fetch_newest(mut load: Load, liveliest: Option<ConversationId>) -> Option<()> {
+    // Behind another fetch, the shortcut would be slower than the stream.
+    if !load.base.exchange.fetches.is_idle() {
+        return None;
+    }
+    let id = liveliest.into_iter().chain(load.base.exchange.subscriptions.ids()).find(|id| is_live(&load.base, *id))?;
+    let held = load.base.table.get(id)?.row.held;
+    load.base.exchange.fetches.pad_next();
+    // The stream reports errors itself.
+    let mut page = load.fetch(FetchUp::Fetch(events_from(id, held.cursor.next(), EVENTS, held.head))).await.ok()?;
+    if is_live(&load.base, id) {
+        // Later events come on the stream, and no inbox entry has counted them.
+        page.end.head = page.end.last;
+        if !load.append(id, page).await {
+            load.base.exchange.subscriptions.reopen(&mut load.io, &mut load.base.table, id);
+        }
+        load.base.exchange.subscriptions.touch(id);
+    }
+    Some(())
+}
+
 /// Returns whether a stream of this session brings the new events of a conversation.
-pub(crate) fn is_live(base: &Base, id: ConversationId) -> bool {
+fn is_live(base: &Base, id: ConversationId) -> bool {
     let Base { table, exchange } = base;
     exchange.subscriptions.has_stream(id)
         && !exchange.is_healing(id)
@@ -37,18 +68,6 @@ impl Feature for Shortcut {
     fn changed(&mut self, _: &mut Io, base: &mut Base, id: ConversationId, changed: &Changed) {
         if matches!(changed, Changed::Event(_)) && base.exchange.subscriptions.has_stream(id) {
             self.liveliest = Some(id);
-        }
-    }
-
-    fn link_event(&mut self, _: &mut Io, base: &mut Base, event: &LinkEvent) {
-        // Behind another fetch, the shortcut would be slower than the stream.
-        if !matches!(event, LinkEvent::Migrated) || !base.exchange.fetches.is_idle() {
-            return;
-        }
-        let id = self.liveliest.into_iter().chain(base.exchange.subscriptions.ids()).find(|id| is_live(base, *id));
-        if let Some(row) = id.and_then(|id| base.table.get(id)).map(|conv| &conv.row) {
-            let fetch = events_from(row.id, row.held.cursor.next(), EVENTS, row.held.head);
-            base.exchange.fetches.fetch(FetchTicket::Shortcut, fetch);
         }
     }
 }

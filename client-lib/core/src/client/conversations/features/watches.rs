@@ -8,11 +8,11 @@ use rove_protocol::registry::ErrorCode;
 
 use super::Feature;
 use super::expiry::wake_for_expiry;
-use super::pages::{Pages, reads_store};
+use super::loader::{Handle, Loader};
+use super::pages::{self, PageSource};
 use crate::client::conversations::base::Base;
 use crate::client::conversations::table::{Changed, Location, Table, view};
-use crate::client::io::{Io, WATCH_FETCH, WATCH_READ};
-use crate::client::{Answer, CallId};
+use crate::client::io::Io;
 use crate::error::Error;
 use crate::feed::Change;
 use crate::feed::watch::{MessageWatch, MessageWatches, WatchedMessage};
@@ -29,8 +29,8 @@ pub(crate) struct Watches {
     entries: Vec<WatchEntry>,
     /// The feeds whose first list the app has not taken.
     new_feeds: Vec<FeedId>,
-    /// The loads under way: at most one from the store, and one from the server.
-    loads: Vec<CallId>,
+    /// One load for each [`PageSource`], so that the server does not delay the stored messages.
+    loads: [Handle<Result<Option<TimelineItem>, Error>>; 2],
 }
 
 #[derive(Debug)]
@@ -44,7 +44,7 @@ struct WatchEntry {
     is_deleted: bool,
     /// When to load the message.
     due_ms: Option<u64>,
-    load: Option<CallId>,
+    load: Option<PageSource>,
     /// True if `item` waits for the app.
     has_news: bool,
     item: Option<Box<TimelineItem>>,
@@ -81,8 +81,8 @@ impl WatchEntry {
         None
     }
 
-    /// Returns the call with which the message has to be loaded now.
-    fn due_load(&mut self, io: &mut Io, base: &mut Base, seq: Seq) -> Option<CallId> {
+    /// Returns where the message has to be loaded now.
+    fn due_load(&mut self, io: &mut Io, base: &mut Base, seq: Seq) -> Option<PageSource> {
         let id = self.watch.conversation;
         if io.revisions.has_changed_since(self.revision, id, seq) {
             self.has_changed = true;
@@ -97,14 +97,36 @@ impl WatchEntry {
         // A push can overtake the list. A node that lags would then deny the message.
         let is_ahead = !self.has_changed && base.table.get(id).is_some_and(|conv| conv.row.held.head < seq);
         if is_ahead || self.load.is_some() {
-            None
-        } else if reads_store(base, id, seq) {
-            Some(WATCH_READ)
-        } else if base.exchange.session().is_some() {
-            Some(WATCH_FETCH)
-        } else {
+            return None;
+        }
+        let source = PageSource::of(base, id, seq);
+        if source == PageSource::Server && base.exchange.session().is_none() {
             self.hide_if_deleted(&mut base.table);
-            None
+            return None;
+        }
+        Some(source)
+    }
+
+    fn loaded(&mut self, io: &Io, table: &mut Table, result: Result<Option<TimelineItem>, Error>) {
+        self.load = None;
+        match result {
+            // The deletion has overtaken this answer, and causes another load.
+            Ok(_) if self.is_deleted && self.due_ms.is_some() => {}
+            Ok(item) => {
+                self.is_deleted = false;
+                self.show(table, item);
+            }
+            Err(Error::Server { code: ErrorCode::NotFound | ErrorCode::Forbidden, .. }) => self.show(table, None),
+            // A retry would fail again, and the app must not keep a replaced text.
+            Err(Error::Server { code: ErrorCode::Unsupported | ErrorCode::LimitExceeded, .. }) => {
+                if self.has_changed {
+                    self.show(table, None);
+                }
+            }
+            Err(_) => {
+                self.hide_if_deleted(table);
+                self.due_ms = Some(io.now_ms() + RETRY_MS);
+            }
         }
     }
 
@@ -143,7 +165,7 @@ impl Watches {
         self.new_feeds.retain(|new| *new != feed);
     }
 
-    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base, pages: &mut Pages) {
+    pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base, loader: &mut Loader) {
         if self.entries.is_empty() || base.exchange.closed().is_some() {
             return;
         }
@@ -155,41 +177,25 @@ impl Watches {
                 None => {}
             }
             if let Some(seq) = entry.locate(&mut base.table)
-                && let Some(call) = entry.due_load(io, base, seq)
-                && !self.loads.contains(&call)
+                && let Some(source) = entry.due_load(io, base, seq)
+                && !self.loads[source as usize].is_running()
             {
-                self.loads.push(call);
-                entry.load = Some(call);
+                entry.load = Some(source);
                 entry.due_ms = None;
-                pages.load_message(io, base, call, entry.watch.conversation, seq);
+                let id = entry.watch.conversation;
+                self.loads[source as usize] = loader.start(async move |mut load| {
+                    Ok(pages::message(&mut load, source, id, seq).await?.into_item(&mut load))
+                });
             }
         }
     }
 
-    pub(crate) fn loaded(&mut self, io: &mut Io, base: &mut Base, call: CallId, result: Result<Answer, Error>) {
-        self.loads.retain(|load| *load != call);
-        // A time-out arrives after `advance`, and other messages may wait for this call.
-        io.wake_at(io.now_ms());
-        let Some(entry) = self.entries.iter_mut().find(|entry| entry.load == Some(call)) else { return };
-        entry.load = None;
-        let table = &mut base.table;
-        match result {
-            // The deletion has overtaken this answer, and causes another load.
-            Ok(_) if entry.is_deleted && entry.due_ms.is_some() => {}
-            Ok(Answer::Timeline(mut items)) => {
-                entry.is_deleted = false;
-                entry.show(table, items.pop());
-            }
-            Err(Error::Server { code: ErrorCode::NotFound | ErrorCode::Forbidden, .. }) => entry.show(table, None),
-            // A retry would fail again, and the app must not keep a replaced text.
-            Err(Error::Server { code: ErrorCode::Unsupported | ErrorCode::LimitExceeded, .. }) => {
-                if entry.has_changed {
-                    entry.show(table, None);
-                }
-            }
-            _ => {
-                entry.hide_if_deleted(table);
-                entry.due_ms = Some(io.now_ms() + RETRY_MS);
+    pub(crate) fn take_loaded(&mut self, io: &Io, base: &mut Base) {
+        for source in [PageSource::Store, PageSource::Server] {
+            if let Some(result) = self.loads[source as usize].take()
+                && let Some(entry) = self.entries.iter_mut().find(|entry| entry.load == Some(source))
+            {
+                entry.loaded(io, &mut base.table, result);
             }
         }
     }

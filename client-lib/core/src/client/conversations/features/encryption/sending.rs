@@ -16,14 +16,14 @@ use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, Method, Se
 use super::asking::{Goal, ask_for};
 use super::streams::{keyring_for, may_commit_unasked};
 use super::{Encryption, REFUSED_MS};
+use crate::client::Query;
 use crate::client::conversations::base::Base;
 use crate::client::conversations::exchange::{Job, is_overload, overload_ms};
 use crate::client::conversations::features::feeds::Feeds;
+use crate::client::conversations::features::loader::{Handle, Load, Loader};
 use crate::client::conversations::table::{timer, view};
-use crate::client::io::{Io, ReadTicket};
-use crate::client::{Query, Rows};
+use crate::client::io::Io;
 use crate::encryption::{Draw, EncryptionStatus, IS_BUILT, Plan, Protection, needs_target};
-use crate::error::Error;
 use crate::outbox::{Effects, LocalId, Outcome};
 use crate::risk::Risk;
 
@@ -63,7 +63,7 @@ enum Step {
 /// The message that the next edit or reaction refers to. One is read from the store at a time.
 #[derive(Debug, Default)]
 pub(super) struct Target {
-    reading: Option<(ConversationId, Seq)>,
+    read: Handle<(ConversationId, Seq, Meant)>,
     known: Option<(ConversationId, Seq, Meant)>,
 }
 
@@ -83,16 +83,32 @@ impl Meant {
 impl Target {
     pub(super) fn forget(&mut self) {
         self.known = None;
+        self.read.take();
     }
+}
+
+async fn read_target(mut load: Load, id: ConversationId, seq: Seq) -> (ConversationId, Seq, Meant) {
+    let rows = load.read(id, Query::After(Seq(seq.0 - 1), 1)).await.unwrap_or_default();
+    let events = view::stored_events(&load.base.table, id, rows).unwrap_or_default();
+    let meant = events.iter().find(|stored| stored.seq == seq).map(|stored| Meant::of(&stored.event));
+    load.base.exchange.subscriptions.touch_all();
+    (id, seq, meant.unwrap_or_default())
 }
 
 impl Encryption {
     /// Seals the posts that get the next numbers, or prepares that.
-    pub(crate) fn commit_and_seal(&mut self, io: &mut Io, base: &mut Base, feeds: &Feeds, id: ConversationId) {
+    pub(crate) fn commit_and_seal(
+        &mut self,
+        io: &mut Io,
+        base: &mut Base,
+        feeds: &Feeds,
+        loader: &mut Loader,
+        id: ConversationId,
+    ) {
         match base.table.encryption_status() {
             _ if !base.table.get_or_add(id).is_encrypted() => {}
             EncryptionStatus::On => {
-                self.seal_posts(io, base, feeds, id);
+                self.seal_posts(io, base, feeds, loader, id);
                 self.advance_work(io, base, id);
             }
             status if status.obstacle().is_none() || self.keys.has_calls() => {}
@@ -100,7 +116,7 @@ impl Encryption {
         }
     }
 
-    fn seal_posts(&mut self, io: &mut Io, base: &mut Base, feeds: &Feeds, id: ConversationId) {
+    fn seal_posts(&mut self, io: &mut Io, base: &mut Base, feeds: &Feeds, loader: &mut Loader, id: ConversationId) {
         let (now_ms, mut effects) = (base.exchange.time_ms(io), Effects::default());
         // A wrong clock of the device must not pass for the server's.
         let server_ms = if base.exchange.session().is_some() { now_ms } else { io.clock.confirmed_ms() };
@@ -128,7 +144,7 @@ impl Encryption {
                 }
                 break;
             }
-            let Ok(meant) = self.target_of(io, base, feeds, id, &post) else { break };
+            let Ok(meant) = self.target_of(base, feeds, loader, id, &post) else { break };
             let post = base.table.outbox(id).limit_lifetime(post, timer_s.or(meant.expires_s));
             let Some((epoch, body)) =
                 base.table.keyring_mut().and_then(|keyring| keyring.seal(id, local.0, &post, meant.tag, server_ms))
@@ -147,9 +163,9 @@ impl Encryption {
     /// store has answered.
     fn target_of(
         &mut self,
-        io: &mut Io,
-        base: &mut Base,
+        base: &Base,
         feeds: &Feeds,
+        loader: &mut Loader,
         id: ConversationId,
         post: &Post,
     ) -> Result<Meant, ()> {
@@ -168,20 +184,10 @@ impl Encryption {
         if let Some((.., meant)) = target.known.filter(|known| (known.0, known.1) == (id, seq)) {
             return Ok(meant);
         }
-        if target.reading.is_none() {
-            target.reading = Some((id, seq));
-            io.read(ReadTicket::Target, id, Query::After(Seq(seq.0 - 1), 1));
+        if !target.read.is_running() {
+            target.read = loader.start(move |load| read_target(load, id, seq));
         }
         Err(())
-    }
-
-    pub(crate) fn target_read(&mut self, base: &mut Base, rows: Result<Rows, Error>) {
-        let Some((id, seq)) = self.target.reading.take().filter(|_| IS_BUILT) else { return };
-        let rows = if let Ok(Rows::Events(rows)) = rows { rows } else { Vec::new() };
-        let events = view::stored_events(&base.table, id, rows).unwrap_or_default();
-        let meant = events.iter().find(|stored| stored.seq == seq).map(|stored| Meant::of(&stored.event));
-        self.target.known = Some((id, seq, meant.unwrap_or_default()));
-        base.exchange.subscriptions.touch_all();
     }
 
     pub(super) fn epoch_changed(&mut self, io: &Io, base: &mut Base, id: ConversationId) {
@@ -206,8 +212,11 @@ impl Encryption {
         }
     }
 
-    /// Ends the rests that are over.
+    /// Takes the target that was read, and ends the rests that are over.
     pub(super) fn advance_works(&mut self, io: &mut Io, base: &mut Base) {
+        if let Some(known) = self.target.read.take() {
+            self.target.known = Some(known);
+        }
         for id in self.backoff.advance(io.now_ms()) {
             self.want_stream(base, id);
             base.exchange.subscriptions.touch(id);

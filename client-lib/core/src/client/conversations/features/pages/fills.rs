@@ -5,30 +5,46 @@
 
 use rove_protocol::ids::Seq;
 
-use super::loaded::Wanted;
+use super::RELOADED_ITEMS;
+use super::more::{Wanted, load_items};
 use crate::client::conversations::base::Base;
+use crate::client::conversations::features::Feature;
 use crate::client::conversations::features::feeds::Feeds;
+use crate::client::conversations::features::loader::{Handle, Loader};
+use crate::client::io::{Io, LinkEvent};
+use crate::error::Error;
 use crate::feed::timeline::End;
 use crate::ids::FeedId;
 
 #[derive(Debug, Default)]
-pub(super) struct Fills {
+pub(crate) struct Fills {
     /// At most one for each open timeline, with the items that the app has asked for.
     waiting: Vec<(FeedId, usize)>,
     running: Option<(FeedId, usize)>,
+    load: Handle<Result<bool, Error>>,
 }
 
 impl Fills {
-    pub(super) fn add(&mut self, feed: FeedId, items: usize) {
-        self.waiting.push((feed, items));
+    /// Plans a fill, if the app asks for the first items of a timeline.
+    pub(crate) fn add(&mut self, feeds: &mut Feeds, feed: FeedId, items: usize) {
+        if feeds.timeline(feed).is_some_and(|(_, timeline)| timeline.range().is_none() && timeline.extends_store()) {
+            self.waiting.push((feed, items.max(1)));
+        }
     }
 
-    pub(super) fn session_over(&mut self) {
-        self.waiting.extend(self.running.take());
+    pub(crate) fn advance(&mut self, base: &Base, feeds: &mut Feeds, loader: &mut Loader) {
+        if self.load.is_running() {
+            return;
+        }
+        let again = feeds.restart_incomplete().map(|feed| (feed, Wanted::new(End::Older, RELOADED_ITEMS)));
+        if let Some((feed, wanted)) = again.or_else(|| self.next(base, feeds)) {
+            // The user has not scrolled, so a full timeline keeps its newest lines.
+            self.load = loader.start(move |load| load_items(load, feed, wanted, End::Newer));
+        }
     }
 
     /// Ends the running fill, and returns the next one that is due.
-    pub(super) fn next(&mut self, base: &Base, feeds: &mut Feeds) -> Option<(FeedId, Wanted)> {
+    fn next(&mut self, base: &Base, feeds: &mut Feeds) -> Option<(FeedId, Wanted)> {
         let mut next = None;
         self.running = None;
         self.waiting.retain(|&(feed, items)| {
@@ -47,5 +63,13 @@ impl Fills {
             false
         });
         next
+    }
+}
+
+impl Feature for Fills {
+    fn link_event(&mut self, _: &mut Io, _: &mut Base, event: &LinkEvent) {
+        if let LinkEvent::Ended = event {
+            self.waiting.extend(self.running.take());
+        }
     }
 }

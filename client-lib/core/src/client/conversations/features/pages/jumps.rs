@@ -4,19 +4,14 @@
 //! client fetches a page, then all later events that belong to its messages. The app gets the page
 //! only when it is complete, so it never shows a text that an edit has replaced.
 
-use std::collections::BTreeMap;
-
 use rove_protocol::ids::Seq;
 use rove_protocol::limits;
-use rove_protocol::message::{self, Fetch, FetchRelated, FetchUp};
+use rove_protocol::message::{self, Fetch, FetchRelated, FetchUp, Unavailable};
 use rove_protocol::registry::{ErrorCode, EventKind};
 
-use super::loaded::{Arrived, FeedPage, LoadedMessage, More};
-use crate::client::conversations::base::Base;
-use crate::client::conversations::exchange::{FetchTicket, FetchedPage, PATIENCE_MS, is_overload, overload_ms};
-use crate::client::conversations::features::feeds::Feeds;
-use crate::client::io::{Io, LinkEvent};
-use crate::client::{Answer, CallId};
+use crate::client::conversations::exchange::{FetchedPage, is_overload};
+use crate::client::conversations::features::loader::{Deadline, Load};
+use crate::client::io::Io;
 use crate::error::Error;
 use crate::feed::timeline::{Page, size};
 use crate::messages::timeline::UnavailableRange;
@@ -24,179 +19,73 @@ use crate::messages::timeline::UnavailableRange;
 /// Limit of the events that belong to one page. 16 MiB are about 40,000 replies or reactions.
 const RELATED_BYTES: usize = 16 << 20;
 
-#[derive(Debug, Clone, Copy)]
-pub(super) enum Goal {
-    Feed(More),
-    Message(Seq),
-    /// The seq of a time.
-    Seq,
-    /// A page as it is, without the events that belong to its messages.
-    Page,
+pub(super) fn deadline(io: &Io) -> Deadline {
+    Deadline::new(io, "loading old messages")
 }
 
-/// A command that waits for events from the server.
-#[derive(Debug)]
-struct Jump {
-    goal: Goal,
-    /// The request to send, or to repeat after a failure.
-    request: FetchUp,
-    page: Page,
-    related_bytes: usize,
-    deadline_ms: u64,
-    not_before_ms: u64,
-    is_fetching: bool,
+/// Fetches a page for a command. Asks again after an overload, and in the next session.
+pub(super) async fn fetch(load: &mut Load, deadline: Deadline, request: FetchUp) -> Result<FetchedPage, Error> {
+    loop {
+        deadline.check(&mut load.io, &load.base)?;
+        load.until_or(deadline, |base| base.exchange.session().is_some()).await?;
+        let request = request.clone();
+        let mut attempt = load.loader.start(async move |mut load| load.fetch_to_show(request).await);
+        let has_ended = attempt.has_ended();
+        load.until_or(deadline, move |_| has_ended()).await?;
+        match attempt.take() {
+            Some(Ok(page)) => return Ok(page),
+            Some(Err(code)) if is_overload(code) => load.back_off().await,
+            Some(Err(code)) => return Err(Error::refused(code, "old messages could not be loaded")),
+            None => {}
+        }
+    }
 }
 
-impl Jump {
-    /// Adds the answer to the request. Returns the next request, or `None` if the page is complete.
-    fn take(&mut self, answer: FetchedPage) -> Option<FetchRelated> {
-        let end = &answer.end;
-        match &self.request {
-            FetchUp::Fetch(fetch) => {
-                let (from, to) = if fetch.backward {
-                    (end.first.max(Seq(1)), Seq(fetch.at - 1))
-                } else {
-                    (Seq(fetch.at), if is_last(end) { Seq(u64::MAX) } else { end.last })
-                };
-                let unavailable = answer.unavailable.iter();
-                let unavailable =
-                    unavailable.map(|range| UnavailableRange { from: range.from, to: range.to, reason: range.reason });
-                let (events, unavailable) = (answer.events, unavailable.collect());
-                self.page = Page { from, to, events, references: Vec::new(), unavailable };
-                self.related(Seq(0), end)
-            }
-            FetchUp::FetchRelated(fetch) => {
-                self.related_bytes += answer.events.iter().map(size).sum::<usize>();
-                self.page.references.extend(answer.events);
-                if is_last(end) {
-                    self.related(fetch.last, end)
-                } else {
-                    Some(FetchRelated { after: end.last, ..fetch.clone() })
-                }
-            }
+/// Fetches a page, and the events that belong to its messages.
+pub(super) async fn complete_page(load: &mut Load, request: Fetch) -> Result<Page, Error> {
+    let deadline = deadline(&load.io);
+    let FetchedPage { events, unavailable, end } = fetch(load, deadline, FetchUp::Fetch(request.clone())).await?;
+    let (from, to) = if request.backward {
+        (end.first.max(Seq(1)), Seq(request.at - 1))
+    } else {
+        (Seq(request.at), if is_last(&end) { Seq(u64::MAX) } else { end.last })
+    };
+    let mut page = Page { from, to, events, references: Vec::new(), unavailable: ranges(&unavailable) };
+    let mut bytes = 0;
+    let mut next = related(&page, Seq(0), &end);
+    while let Some(request) = next {
+        let FetchedPage { events, end, .. } = fetch(load, deadline, FetchUp::FetchRelated(request.clone())).await?;
+        bytes += events.iter().map(size).sum::<usize>();
+        if bytes > RELATED_BYTES {
+            let why = "these messages have too many replies and reactions for a jump: scroll back instead";
+            return Err(Error::refused(ErrorCode::LimitExceeded, why));
         }
+        page.references.extend(events);
+        next = if is_last(&end) {
+            related(&page, request.last, &end)
+        } else {
+            Some(FetchRelated { after: end.last, ..request })
+        };
     }
+    Ok(page)
+}
 
-    /// Returns the request for the events that belong to the page's next messages after `done`.
-    fn related(&self, done: Seq, end: &message::Page) -> Option<FetchRelated> {
-        let messages = self.page.events.iter().filter(|event| event.kind == EventKind::Message).map(|event| event.seq);
-        // A thread may have visible replies although its root is from before the account joined.
-        let root = self.page.events.is_empty().then_some(self.page.from);
-        let mut seqs = messages.chain(root).filter(|seq| done < *seq && *seq < end.head);
-        let first = seqs.next()?;
-        let last = seqs.take_while(|seq| seq.0 - first.0 < limits::RELATED_TARGETS).last().unwrap_or(first);
-        let (conversation, limit) = (end.conversation, limits::PAGE_EVENTS);
-        Some(FetchRelated { conversation, first, last, after: first, limit, seen: end.head })
-    }
+/// Returns the request for the events that belong to the page's next messages after `done`.
+fn related(page: &Page, done: Seq, end: &message::Page) -> Option<FetchRelated> {
+    let messages = page.events.iter().filter(|event| event.kind == EventKind::Message).map(|event| event.seq);
+    // A thread may have visible replies although its root is from before the account joined.
+    let root = page.events.is_empty().then_some(page.from);
+    let mut seqs = messages.chain(root).filter(|seq| done < *seq && *seq < end.head);
+    let first = seqs.next()?;
+    let last = seqs.take_while(|seq| seq.0 - first.0 < limits::RELATED_TARGETS).last().unwrap_or(first);
+    let limit = limits::PAGE_EVENTS;
+    Some(FetchRelated { conversation: end.conversation, first, last, after: first, limit, seen: end.head })
+}
 
-    fn fail(&self, io: &mut Io, feeds: &mut Feeds, call: CallId, error: Error) {
-        if let Goal::Feed(more) = self.goal {
-            feeds.not_loaded(more.feed, more.loading);
-            if more.wanted.has_some {
-                return io.done(call, Ok(Answer::End(false)));
-            }
-        }
-        io.done(call, Err(error));
-    }
+pub(super) fn ranges(unavailable: &[Unavailable]) -> Vec<UnavailableRange> {
+    unavailable.iter().map(|range| UnavailableRange { from: range.from, to: range.to, reason: range.reason }).collect()
 }
 
 fn is_last(page: &message::Page) -> bool {
     page.last == Seq(0) || page.last >= page.head
-}
-
-#[derive(Debug, Default)]
-pub(super) struct Jumps(BTreeMap<CallId, Jump>);
-
-impl Jumps {
-    pub(super) fn begin(&mut self, io: &Io, call: CallId, goal: Goal, fetch: Fetch) {
-        let jump = Jump {
-            goal,
-            request: FetchUp::Fetch(fetch),
-            page: Page::default(),
-            related_bytes: 0,
-            deadline_ms: io.now_ms() + PATIENCE_MS,
-            not_before_ms: 0,
-            is_fetching: false,
-        };
-        self.0.insert(call, jump);
-    }
-
-    pub(super) fn advance(&mut self, io: &mut Io, base: &mut Base, feeds: &mut Feeds) {
-        if self.0.is_empty() {
-            return;
-        }
-        let now_ms = io.now_ms();
-        for (call, mut jump) in std::mem::take(&mut self.0) {
-            if let Some(code) = base.exchange.closed() {
-                jump.fail(io, feeds, call, Error::Closed(code));
-            } else if io.is_overdue(jump.deadline_ms) {
-                jump.fail(io, feeds, call, Error::timeout("loading old messages"));
-            } else {
-                if jump.not_before_ms > now_ms {
-                    io.wake_at(jump.not_before_ms);
-                } else if base.exchange.session().is_some() && !std::mem::replace(&mut jump.is_fetching, true) {
-                    base.exchange.fetches.ask(FetchTicket::Jump(call), jump.request.clone());
-                }
-                self.0.insert(call, jump);
-            }
-        }
-    }
-
-    pub(super) fn fetched(
-        &mut self,
-        io: &mut Io,
-        feeds: &mut Feeds,
-        call: CallId,
-        page: Result<FetchedPage, ErrorCode>,
-    ) -> Option<Arrived> {
-        let mut jump = self.0.remove(&call)?;
-        let answer = match page {
-            Ok(page) => page,
-            Err(code) if is_overload(code) => {
-                let not_before_ms = io.now_ms() + overload_ms(io, 0);
-                self.0.insert(call, Jump { not_before_ms, is_fetching: false, ..jump });
-                return None;
-            }
-            Err(code) => {
-                jump.fail(io, feeds, call, Error::refused(code, "old messages could not be loaded"));
-                return None;
-            }
-        };
-        let message::Page { conversation, first, head, .. } = answer.end;
-        match (jump.take(answer), jump.goal) {
-            (_, Goal::Seq) => {
-                io.done(call, Ok(Answer::Seq(if first == Seq(0) { head } else { first })));
-            }
-            (_, Goal::Page) => io.done(call, Ok(Answer::Log(jump.page.events, jump.page.unavailable))),
-            _ if jump.related_bytes > RELATED_BYTES => {
-                let why = "these messages have too many replies and reactions for a jump: scroll back instead";
-                jump.fail(io, feeds, call, Error::refused(ErrorCode::LimitExceeded, why));
-            }
-            (Some(next), _) => {
-                self.0.insert(call, Jump { request: FetchUp::FetchRelated(next), is_fetching: false, ..jump });
-            }
-            (None, Goal::Feed(more)) => {
-                return Some(Arrived::Page(FeedPage { conversation, more, page: jump.page, failed: None }));
-            }
-            (None, Goal::Message(seq)) => {
-                let Page { events, references, .. } = jump.page;
-                return Some(Arrived::Message(LoadedMessage::new(conversation, seq, events, references)));
-            }
-        }
-        None
-    }
-
-    pub(super) fn has(&self, call: CallId) -> bool {
-        self.0.contains_key(&call)
-    }
-
-    pub(super) fn link_event(&mut self, io: &Io, event: &LinkEvent) {
-        for jump in self.0.values_mut() {
-            match event {
-                LinkEvent::Ended => jump.is_fetching = false,
-                LinkEvent::Resumed => jump.deadline_ms = io.now_ms() + PATIENCE_MS,
-                _ => {}
-            }
-        }
-    }
 }
