@@ -171,7 +171,10 @@ impl Client {
             conversations.expiry.stop(io);
         }
         match event {
-            Event::Command { call, command } => self.command(call, command, None),
+            Event::Command { call, command } => {
+                self.command(call, command, None);
+                self.conversations.resume_loads(&mut self.io, false);
+            }
             Event::Dialing { connection } => link.dialing(io, connection),
             Event::Reached { connection } => link.reached(io, connection),
             Event::Connected { connection, early } => link.connected(io, connection, early, account.row()),
@@ -188,7 +191,7 @@ impl Client {
             Event::Read { call, rows } => {
                 if let Some(read) = io.end_read(call) {
                     let rows = rows.map(|rows| io.with_unstored(read, rows));
-                    conversations.read(io, read, rows);
+                    conversations.read(io, call, rows);
                 }
             }
             Event::HttpAnswered { call, answer } => {
@@ -234,7 +237,7 @@ impl Client {
         self.io.advance_writes(|id| self.conversations.base.table.get(id).map(Conversation::stored_row));
         self.link.advance_pause(&mut self.io);
         self.relay();
-        let is_busy = self.io.is_writing() || self.io.is_reading() || self.conversations.pages.waits_to_read();
+        let is_busy = self.io.is_writing() || self.io.is_reading() || self.conversations.waits_to_read();
         self.link.complete_pause(&mut self.io, is_busy);
         self.conversations.advance_settling(&mut self.io);
     }

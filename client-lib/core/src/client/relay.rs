@@ -5,10 +5,7 @@
 
 use rove_protocol::registry::ErrorCode;
 
-use super::io::{
-    AccountEvent, ConversationsEvent, DEVICE_CHECK, LinkEvent, NEW_TOKENS, Output, RENEW, StoreEvent, WATCH_FETCH,
-    WATCH_READ,
-};
+use super::io::{AccountEvent, ConversationsEvent, DEVICE_CHECK, LinkEvent, NEW_TOKENS, Output, RENEW, StoreEvent};
 use super::{Action, Client, decisions};
 use crate::error::Error;
 
@@ -22,9 +19,6 @@ impl Client {
                 Output::Action(Action::Done { call: RENEW, .. }) => conversations.files.token_renewed(io),
                 Output::Action(Action::Done { call: NEW_TOKENS, result }) => account.tokens_answered(io, result),
                 Output::Action(Action::Done { call: DEVICE_CHECK, result }) => account.check_answered(io, &result),
-                Output::Action(Action::Done { call: call @ (WATCH_READ | WATCH_FETCH), result }) => {
-                    conversations.watches.loaded(io, &mut conversations.base, call, result);
-                }
                 Output::Action(mut action) => {
                     outages.watch(io, &mut action);
                     actions.push_back(action);

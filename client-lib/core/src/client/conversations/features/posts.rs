@@ -10,7 +10,8 @@ use rove_protocol::message::Event;
 use rove_protocol::registry::{ContentType, EventKind, PostExtension};
 
 use super::feeds::Feeds;
-use super::pages::{LoadedMessage, Pages};
+use super::loader::{Handle, Loader};
+use super::pages::{self, LoadedMessage, PageSource};
 use crate::client::conversations::base::Base;
 use crate::client::conversations::table::{Conversation, Location, mentions, view};
 use crate::client::io::Io;
@@ -48,7 +49,14 @@ pub(crate) struct Origin {
 #[derive(Debug, Default)]
 pub(crate) struct Posts {
     /// Edits and removals of reactions that wait until their message is loaded.
-    edits: Vec<(Origin, Draft)>,
+    edits: Vec<WaitingEdit>,
+}
+
+#[derive(Debug)]
+struct WaitingEdit {
+    origin: Origin,
+    draft: Draft,
+    message: Handle<Result<LoadedMessage, Error>>,
 }
 
 fn refused(why: &str) -> Error {
@@ -94,7 +102,7 @@ impl Posts {
         &mut self,
         io: &mut Io,
         base: &mut Base,
-        shown: (&Feeds, &mut Pages),
+        shown: (&Feeds, &mut Loader),
         origin: Origin,
         (id, item): (ConversationId, ItemId),
         change: ItemChange,
@@ -125,8 +133,7 @@ impl Posts {
                 let cannot_seal =
                     |conv: &Conversation| conv.is_encrypted() && !(conv.gets_events() && conv.row.role.may_post());
                 if IS_BUILT && text.is_empty() && base.table.get(id).is_some_and(cannot_seal) {
-                    self.edits.push((origin, draft));
-                    return shown.1.read_message(io, origin.call, id, seq);
+                    return self.load_message(shown.1, PageSource::Store, origin, id, draft);
                 }
                 post(io, base, origin, id, draft);
             }
@@ -156,7 +163,7 @@ impl Posts {
         &mut self,
         io: &mut Io,
         base: &mut Base,
-        (feeds, pages): (&Feeds, &mut Pages),
+        (feeds, loader): (&Feeds, &mut Loader),
         origin: Origin,
         id: ConversationId,
         draft: Draft,
@@ -171,40 +178,43 @@ impl Posts {
         let message = last.cloned().or_else(|| feeds.newest_event(id, seq));
         let is_stored = conv.is_some_and(|conv| conv.row.held.floor < seq && seq <= conv.row.held.cursor);
         if message.is_none() && (is_stored || base.exchange.session().is_some()) {
-            self.edits.push((origin, draft));
             // A store that is behind is good enough: a message never gains a file, and its data is
             // what the user has seen.
-            if is_stored {
-                return pages.read_message(io, origin.call, id, seq);
-            }
-            return pages.load_message(io, base, origin.call, id, seq);
+            let source = if is_stored { PageSource::Store } else { PageSource::Server };
+            return self.load_message(loader, source, origin, id, draft);
         }
         post_edit(io, base, origin, id, draft, message.as_ref());
     }
 
-    /// Continues the edit that has waited for a message. Returns false if the command is no edit.
-    pub(crate) fn continue_edit(
+    fn load_message(
         &mut self,
-        io: &mut Io,
-        base: &mut Base,
-        call: CallId,
-        message: &LoadedMessage,
-        expects_keys: bool,
-    ) -> bool {
-        let Some(at) = self.edits.iter().position(|(origin, _)| origin.call == call) else { return false };
-        let (origin, draft) = self.edits.swap_remove(at);
-        let origin = Origin { expects_keys, ..origin };
-        if IS_BUILT && draft.kind.relation() == EventRelation::Annotates {
-            delete_reactions(io, base, origin, message, draft);
-        } else {
-            post_edit(io, base, origin, message.conversation, draft, message.newest().as_ref());
-        }
-        true
+        loader: &mut Loader,
+        source: PageSource,
+        origin: Origin,
+        id: ConversationId,
+        draft: Draft,
+    ) {
+        let seq = draft.refers_to;
+        let message =
+            loader.start_for(origin.call, async move |mut load| pages::message(&mut load, source, id, seq).await);
+        self.edits.push(WaitingEdit { origin, draft, message });
     }
 
-    /// Drops the edits whose message could not be loaded. Their commands have the error.
-    pub(crate) fn advance(&mut self, io: &Io, pages: &Pages) {
-        self.edits.retain(|(origin, _)| pages.is_loading(io, origin.call));
+    /// Continues the edits whose message is loaded, or could not be loaded.
+    pub(crate) fn continue_edits(&mut self, io: &mut Io, base: &mut Base, expects_keys: bool) {
+        for WaitingEdit { origin, draft, mut message } in self.edits.extract_if(.., |edit| !edit.message.is_running()) {
+            let origin = Origin { expects_keys, ..origin };
+            match message.take() {
+                Some(Ok(message)) if IS_BUILT && draft.kind.relation() == EventRelation::Annotates => {
+                    delete_reactions(io, base, origin, &message, draft);
+                }
+                Some(Ok(message)) => {
+                    post_edit(io, base, origin, message.conversation, draft, message.newest().as_ref());
+                }
+                Some(Err(error)) => io.done(origin.call, Err(error)),
+                None => {}
+            }
+        }
     }
 }
 
