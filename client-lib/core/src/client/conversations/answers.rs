@@ -20,8 +20,8 @@ impl Conversations {
         let info = || ConversationInfo::decode_body(response.body.clone()).ok();
         match asked.ticket {
             RequestTicket::Call(call, _) => {
-                let (policy, me) =
-                    (io.policy.filter(|_| response.code == ErrorCode::Forbidden), self.base.table.me().account);
+                let policy = if response.code == ErrorCode::Forbidden { io.policy } else { None };
+                let me = self.base.table.me().account;
                 let explain = |policy| {
                     refusal_by_policy(policy, me, asked.method, &asked.body)
                         .or_else(|| refusal_by_preservation(&self.base.table, asked.method, &asked.body))

@@ -56,10 +56,12 @@ impl Conversations {
         let notice = details.last_notice.clone();
         let head = LastMessage { seq: line.head, event: line.event };
         let shown = if notice.is_some() { [&notice, &None] } else { [&details.last_message, &edit] };
-        let named = shown.into_iter().flatten().chain([&head]);
         // An entry without the extension `Unread` does not say which event is the last message.
-        let named: Vec<_> =
-            named.filter(|_| details.unread.is_some()).map(|one| (one.seq, one.event.is_some())).collect();
+        let named = if details.unread.is_some() {
+            shown.into_iter().flatten().chain([&head]).map(|one| (one.seq, one.event.is_some())).collect()
+        } else {
+            Vec::new()
+        };
         let message = details.last_message.as_ref().and_then(|last| last.event.clone());
         let events = [message, notice.and_then(|notice| notice.event), head.event];
         for event in events.into_iter().flatten().filter_map(|event| Event::decode_body(event).ok()) {

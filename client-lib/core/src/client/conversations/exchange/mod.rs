@@ -173,9 +173,10 @@ impl Exchange {
     /// Creates a lost direct conversation or the lost notes again, if posts are queued for it.
     pub(crate) fn create_again(&mut self, table: &mut Table, id: ConversationId) {
         let is_notes = id == table.me().notes;
-        let Some(conv) = table.get(id).filter(|_| !self.doubts.has(id)) else {
+        if self.doubts.has(id) {
             return;
-        };
+        }
+        let Some(conv) = table.get(id) else { return };
         if conv.transit.was_requested || conv.is_dropped() || !conv.is_absent() || !conv.outbox.has_unanswered() {
             return;
         }

@@ -47,7 +47,9 @@ pub(crate) struct Deliveries {
 impl Deliveries {
     /// Plans a report, after an inbox entry or the end of a stream.
     fn plan_report(&mut self, io: &mut Io, base: &mut Base, id: ConversationId) {
-        if let Some(wait_ms) = report_wait_ms(base, id).filter(|_| self.has_begun) {
+        if self.has_begun
+            && let Some(wait_ms) = report_wait_ms(base, id)
+        {
             let due = self.due.entry(id).or_insert(Due { at_ms: io.now_ms() + wait_ms, fetched: Seq(0) });
             io.wake_at(due.at_ms);
         }
@@ -113,7 +115,10 @@ impl Deliveries {
             self.due.remove(&id);
             return None;
         }
-        if let Some(missing) = base.exchange.missing(&base.table, id).filter(|_| due.fetched == Seq(0) && !is_closing) {
+        if due.fetched == Seq(0)
+            && !is_closing
+            && let Some(missing) = base.exchange.missing(&base.table, id)
+        {
             if !self.fetch.is_running() {
                 self.fetched = id;
                 self.due.insert(id, Due { fetched: missing.seen, ..due });
@@ -146,7 +151,7 @@ fn report_wait_ms(base: &Base, id: ConversationId) -> Option<u64> {
     let conv = base.table.get(id)?;
     let is_news =
         conv.row.held.head > conv.row.read.max(conv.transit.reported) && !base.exchange.subscriptions.has_stream(id);
-    conv.members_with_receipts().filter(|_| is_news).map(|members| WAIT_PER_MEMBER_MS * u64::from(members))
+    if is_news { conv.members_with_receipts().map(|members| WAIT_PER_MEMBER_MS * u64::from(members)) } else { None }
 }
 
 impl Feature for Deliveries {

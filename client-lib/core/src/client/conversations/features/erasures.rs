@@ -119,8 +119,11 @@ impl Erasures {
     }
 
     pub(crate) fn answered(&mut self, io: &mut Io, base: &mut Base, response: &Response) {
-        let found =
-            message::Erasures::decode_body(response.body.clone()).ok().filter(|_| response.code == ErrorCode::None);
+        let found = if response.code == ErrorCode::None {
+            message::Erasures::decode_body(response.body.clone()).ok()
+        } else {
+            None
+        };
         let pages = found.map(|found| found.pages.into_vec()).unwrap_or_default();
         for (at, JournalCursor { conversation: id, after, .. }) in
             std::mem::take(&mut self.asked).into_iter().enumerate()
@@ -142,7 +145,10 @@ impl Erasures {
     fn take(&mut self, io: &mut Io, base: &mut Base, after: MessageId, page: &JournalPage) {
         let id = page.conversation;
         // After a restore, the same seqs may be other events.
-        let Some(conv) = base.table.get(id).filter(|_| !base.exchange.doubts.has(id)) else { return };
+        if base.exchange.doubts.has(id) {
+            return;
+        }
+        let Some(conv) = base.table.get(id) else { return };
         let (cursor, is_encrypted, is_next) =
             (conv.row.held.cursor, conv.is_encrypted(), JournalProgress::of(&conv.row).done == after);
         let mut highest = Seq(0);

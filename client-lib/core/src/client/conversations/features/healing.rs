@@ -193,7 +193,7 @@ fn next_comparison(io: &mut Io, base: &mut Base) -> Option<Comparison> {
     let held = conv.row.held;
     let last = conv.last.as_ref().filter(|last| last.seq > held.cursor || held.is_empty()).map(id_of);
     // If the server names no restore, inbox entries may have added new events to the old log.
-    let proves_up_to = held.known.filter(|_| is_refused).map_or(Seq(u64::MAX), |known| known.seq);
+    let proves_up_to = if is_refused && let Some(known) = held.known { known.seq } else { Seq(u64::MAX) };
     let unstored = conv.outbox.acknowledged().chain(last).collect();
     Some(Comparison::new(id, me, limit, proves_up_to, unstored, base.table.opens(id)))
 }

@@ -73,7 +73,10 @@ fn lacks(conv: &Conversation, seq: Seq) -> bool {
 
 /// Returns the last message of the list if it is closed, although the device has read past it.
 fn closed_last(base: &Base, id: ConversationId) -> Option<&Event> {
-    let conv = base.table.get(id).filter(|_| base.table.opens(id))?;
+    if !base.table.opens(id) {
+        return None;
+    }
+    let conv = base.table.get(id)?;
     conv.last.as_ref().filter(|last| last.content_type == ContentType::Mls && last.seq <= conv.row.held.cursor)
 }
 

@@ -228,7 +228,7 @@ fn edit_of(table: &Table, message: &Event, is_plain: bool, edit: Draft) -> Draft
     if !is_plain || message.extensions.has(PostExtension::Replaced) {
         // Without the old text, only the author that a reply answers can be told from the others.
         let is_reply = message.refers_to > message.extensions.thread().unwrap_or_default();
-        message.mentions = Vec::from_iter(message.mentions.pop().filter(|_| is_reply));
+        message.mentions = if is_reply { Vec::from_iter(message.mentions.pop()) } else { Vec::new() };
     }
     let edit = mentions::with_mentions(table, &message, if is_plain { edit.after(&message) } else { edit });
     let (content_type, body) = files::with_text(message.content_type, &message.body, edit.caption());

@@ -127,7 +127,7 @@ impl Encryption {
                 break;
             }
             let conv = base.table.get_or_add(id);
-            let timer_s = timer::seconds(conv).filter(|_| post.kind == EventKind::Message);
+            let timer_s = if post.kind == EventKind::Message { timer::seconds(conv) } else { None };
             // An event that the device has not read may end the timer.
             if (timer_s.is_some() && !conv.row.held.is_up_to_date()) || self.sharing.holds_posts(base) {
                 break;
@@ -335,7 +335,9 @@ impl Encryption {
         if is_overload(code) || [ErrorCode::Internal, ErrorCode::Gap].contains(&code) {
             return self.rest(io, base, id, response.retry_after_ms);
         }
-        if let Some(keyring) = base.table.keyring_mut().filter(|_| matches!(step, Step::Sending(_))) {
+        if matches!(step, Step::Sending(_))
+            && let Some(keyring) = base.table.keyring_mut()
+        {
             keyring.group(id).commit_refused();
         }
         let is_direct = base.table.get_or_add(id).row.kind == ConversationKind::Direct;
@@ -363,7 +365,7 @@ impl Encryption {
         };
         if roster.leaves.len() > LEAVES || (has_more && is_empty) {
             self.give_up_work(io, base, id, ErrorCode::TooManyMembers);
-        } else if let Some(after) = roster.leaves.iter().last().map(|leaf| leaf.account).filter(|_| has_more) {
+        } else if has_more && let Some(after) = roster.leaves.iter().last().map(|leaf| leaf.account) {
             let job = self.set_step(io, base, id, Step::Roster(Some(roster)));
             ask_for(base, job, Method::GetRoster, &GetRoster::new(id, after));
         } else {
