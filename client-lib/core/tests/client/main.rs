@@ -52,6 +52,7 @@ mod restored;
 mod roaming;
 mod room;
 mod runs;
+mod scrolling;
 mod search_dates;
 mod seen;
 mod shell;
