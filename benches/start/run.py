@@ -6,6 +6,7 @@ store has 1,000 conversations, and 10,000. Then new processes open each store in
 The folder STORES keeps the stores for later runs of the same programs.
 """
 
+import io
 import json
 import random
 import sqlite3
@@ -22,6 +23,8 @@ SIZES = (1_000, 10_000)
 RUNS = 15
 # Of twenty conversations, three have a few unread messages, and one has only unread ones.
 UNREAD = [0] * 16 + [3] * 3 + [100]
+NO_MENTIONS = bytes(2)
+ID_BYTES = 16
 
 
 def seed(programs: Path, folder: Path) -> Path:
@@ -32,22 +35,47 @@ def seed(programs: Path, folder: Path) -> Path:
     return store
 
 
+def varint(number: int) -> bytes:
+    return bytes([number]) if number < 0x80 else bytes([number & 0x7F | 0x80]) + varint(number >> 7)
+
+
+def take_varint(row: io.BytesIO) -> int:
+    (byte,) = row.read(1)
+    return byte if byte < 0x80 else byte & 0x7F | take_varint(row) << 7
+
+
+class Conversation:
+    """A row in the encoding of `storage/rows.rs` of the client core. It has no mentions."""
+
+    def __init__(self, key: int, encoded: bytes) -> None:
+        row = io.BytesIO(encoded[len(NO_MENTIONS) + ID_BYTES :])
+        self.key = key
+        # The partition, the kind and the role.
+        self.before_title = b"".join(varint(take_varint(row)) for _ in range(3))
+        self.title = row.read(take_varint(row)).decode()
+        self.peer = take_varint(row)
+        self.last_message_id = take_varint(row)
+        self.rest = row.read()
+
+    def copy(self, new_id: bytes, title: bytes, age: int) -> bytes:
+        after_title = varint(self.peer) + varint(self.last_message_id - age) + self.rest
+        return NO_MENTIONS + new_id + self.before_title + varint(len(title)) + title + after_title
+
+
 def multiply(seed_store: Path, store: Path, conversations: int) -> None:
     dice = random.Random(1)
     with sqlite3.connect(seed_store) as source, sqlite3.connect(store) as copy:
         source.backup(copy)
-        copy.row_factory = sqlite3.Row
-        rows = {int(row["title"]): dict(row) for row in copy.execute("SELECT * FROM conversations")}
+        seeded = [Conversation(*row) for row in copy.execute("SELECT conversation, row FROM conversations")]
+        rows = {int(row.title): row for row in seeded}
         for key in range(1_000, 1_000 + conversations):
             model = rows[UNREAD[key % len(UNREAD)]]
-            row = model | {"conversation": key, "id": dice.randbytes(16), "title": f"Group number {key}"}
-            row["last_message_id"] = model["last_message_id"] - dice.randrange(1 << 40)
-            if "listed" in row:
-                # The first start computes the rank.
-                row["listed"] = None
-            copy.execute(f"INSERT INTO conversations VALUES ({', '.join('?' * len(row))})", list(row.values()))
+            new_id = dice.randbytes(ID_BYTES)
+            row = model.copy(new_id, f"Group number {key}".encode(), dice.randrange(1 << 40))
+            # The first start computes the rank.
+            copy.execute("INSERT INTO conversations (conversation, id, row) VALUES (?, ?, ?)", (key, new_id, row))
             events = "INSERT INTO events SELECT ?, seq, refers_to, event FROM events WHERE conversation = ?"
-            copy.execute(events, (key, model["conversation"]))
+            copy.execute(events, (key, model.key))
         copy.execute("DELETE FROM conversations WHERE conversation < 1000")
     copy.close()
 

@@ -17,6 +17,7 @@ mod phone;
 mod push;
 mod releases;
 mod sdk;
+mod store;
 mod terminal;
 mod users;
 mod visibility;

@@ -12,8 +12,10 @@
 //!
 //! The confirmed time lacks the hours in which the system was off, until both clocks agree again.
 
-use rove_protocol::ids::{MessageId, PartitionId};
+use rove_protocol::ids::MessageId;
 use rove_protocol::message::Event;
+
+use crate::encryption::stored;
 
 /// Two clocks agree within 1 min: more than a slow `Welcome` takes, or a clock drifts in a week.
 pub(crate) const AGREE_MS: u64 = 60_000;
@@ -22,9 +24,14 @@ const SAVE_EVERY_MS: (u64, u64) = (5_000, 600_000);
 /// A smaller correction than 1 s is the delay of a `Welcome`, and is not worth a write.
 const JUMP_MS: u64 = 1_000;
 
-/// The inbox cursors of no partition that store the confirmed time, a boot, and its uptime then.
-pub const CURSORS: [PartitionId; 3] =
-    [PartitionId(u16::MAX - 8), PartitionId(u16::MAX - 9), PartitionId(u16::MAX - 10)];
+/// The confirmed time, with the [`Uptime`] at that time. All is 0 if unknown.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct StoredClock {
+    pub confirmed_ms: u64,
+    pub boot: u64,
+    pub uptime_ms: u64,
+}
+stored!(StoredClock { confirmed_ms, boot, uptime_ms });
 
 /// A reading of a clock that runs from the system's boot, also during sleep, and cannot be set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -62,9 +69,8 @@ pub(crate) struct Clock {
 }
 
 impl Clock {
-    pub(crate) fn load(cursors: &[(PartitionId, MessageId)], newest: MessageId) -> Self {
-        let stored = |wanted| cursors.iter().find(|(partition, _)| *partition == wanted).map_or(0, |(_, id)| id.0);
-        let [confirmed_ms, boot, ms] = CURSORS.map(stored);
+    pub(crate) fn load(stored: StoredClock, newest: MessageId) -> Self {
+        let StoredClock { confirmed_ms, boot, uptime_ms: ms } = stored;
         Self {
             confirmed_ms,
             saved_ms: confirmed_ms,
@@ -164,9 +170,9 @@ impl Clock {
         self.is_stopping = true;
     }
 
-    /// Returns the values of [`CURSORS`], if the store needs them now. `next_ms` is the time of the
+    /// Returns the clock, if the store needs it now. `next_ms` is the time of the
     /// next erasure, or `u64::MAX`.
-    pub(crate) fn take_unsaved(&mut self, next_ms: u64) -> Option<[u64; 3]> {
+    pub(crate) fn take_unsaved(&mut self, next_ms: u64) -> Option<StoredClock> {
         let every_ms = if std::mem::take(&mut self.is_stopping) {
             0
         } else {
@@ -178,7 +184,7 @@ impl Clock {
         }
         self.saved_ms = self.confirmed_ms;
         let Uptime { boot, ms } = self.uptime.unwrap_or(Uptime::new(0, 0));
-        Some([self.confirmed_ms, boot, ms])
+        Some(StoredClock { confirmed_ms: self.confirmed_ms, boot, uptime_ms: ms })
     }
 }
 

@@ -1,7 +1,7 @@
 //! Decides what a shell loads to show the top of the list, before the rest of a large store.
 //!
 //! 1. The store loads the [listed](crate::storage::store::Listed) rows with their expiries, the
-//!    outbox, the names of [`accounts`] with their look-alikes, and some [`keys`].
+//!    [`small_tables`], the names of [`accounts`] with their look-alikes, and some [`keys`].
 //! 2. The shell makes a client of that. This client gets only the commands that it [`answers`], and
 //!    the shell carries out none of its actions. So it never writes or connects.
 //! 3. The client of the whole store replaces it, and gets all commands from the beginning.
@@ -18,6 +18,8 @@ use rove_protocol::ids::AccountId;
 use rove_protocol::message::{Body as _, Event};
 
 use crate::client::{Command, ConversationQuery, Filter, Shows};
+use crate::outbox::LocalId;
+use crate::storage::key::{Key, Keys};
 use crate::storage::store::Loaded;
 
 /// The initial length of the list of conversations: a few screens.
@@ -38,6 +40,12 @@ pub fn answers(command: &Command) -> Option<Command> {
 fn selects_all(query: &ConversationQuery) -> bool {
     let (limit, notes_title) = (query.limit, query.notes_title.clone());
     *query == ConversationQuery { notes_title, limit, ..ConversationQuery::new("") }
+}
+
+/// Returns the tables that are loaded whole: the account, the outbox, the inbox and the facts.
+pub fn small_tables() -> [Keys; 4] {
+    let outbox = Key::Outbox(LocalId(0))..=Key::Refused(LocalId(u64::MAX));
+    [Key::Account..=Key::LastLocal(LocalId(u64::MAX)), outbox, Key::inbox(), Key::Fact(0)..=Key::Fact(u8::MAX)]
 }
 
 /// Returns the accounts whose names the entries of the loaded conversations depend on.

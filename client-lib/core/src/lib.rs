@@ -39,6 +39,7 @@ pub mod encryption;
 pub mod error;
 mod event_facts;
 pub mod feed;
+mod fields;
 pub mod files;
 pub mod first_page;
 mod ids;

@@ -5,7 +5,6 @@
 //! disk before the post is sent and before the app learns that it is queued. A power failure may
 //! lose other changes, because the server sends them again.
 
-mod memory;
 mod secrets;
 mod sidecar;
 mod sqlite;
@@ -14,8 +13,10 @@ pub(crate) mod users;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use rove_client_core::client::{Query, Rows};
 use rove_client_core::messages::search::{Entry, Wanted};
+use rove_client_core::storage::memory::MemoryStore;
 use rove_client_core::storage::store::{AccountRow, Change, Loaded};
 use rove_protocol::ids::{ConversationId, WriterId};
 
@@ -24,8 +25,6 @@ pub use secrets::SecretStore;
 use secrets::Secrets;
 pub(crate) use secrets::{failed as secrets_failed, is_failure as is_secrets_failure};
 pub(crate) use sidecar::{locked_stores, open_private};
-#[cfg(test)]
-pub(crate) use sqlite::BACK_TO_14;
 #[cfg(feature = "encryption")]
 pub(crate) use sqlite::Peek;
 
@@ -55,7 +54,7 @@ pub(crate) enum Extent {
 #[derive(Clone)]
 pub(crate) enum Store {
     Sqlite(Arc<sqlite::SqliteStore>),
-    Memory(Arc<memory::MemoryStore>),
+    Memory(Arc<Mutex<MemoryStore>>),
 }
 
 /// Returns the folder for the files of the database at `path`.
@@ -142,28 +141,19 @@ impl Store {
     pub(crate) fn write(&self, changes: &[Change]) -> Result<(), Error> {
         match self {
             Self::Sqlite(store) => store.write(changes).map_err(|error| self.named(error)),
+            // A store in memory is never opened again, so the client reads only its logs back.
             Self::Memory(store) => {
-                store.write(changes);
-                Ok(())
+                let mut store = store.lock();
+                changes.iter().filter(|change| change.is_of_log()).try_for_each(|change| store.write(change))
             }
         }
     }
 
     pub(crate) fn read(&self, id: ConversationId, query: Query) -> Result<Rows, Error> {
-        self.rows(id, query).map_err(|error| self.named(error))
-    }
-
-    fn rows(&self, id: ConversationId, query: Query) -> Result<Rows, Error> {
-        Ok(match (self, query) {
-            (Self::Sqlite(store), Query::After(seq, limit)) => Rows::Events(store.events_after(id, seq, limit)?),
-            (Self::Sqlite(store), Query::Before(seq, limit)) => Rows::Events(store.events_before(id, seq, limit)?),
-            (Self::Sqlite(store), Query::Referring(from, to)) => Rows::Events(store.referring(id, from, to)?),
-            (Self::Sqlite(store), Query::Unavailable(from, to)) => Rows::Unavailable(store.unavailable(id, from, to)?),
-            (Self::Memory(store), Query::After(seq, limit)) => Rows::Events(store.events_after(id, seq, limit)),
-            (Self::Memory(store), Query::Before(seq, limit)) => Rows::Events(store.events_before(id, seq, limit)),
-            (Self::Memory(store), Query::Referring(from, to)) => Rows::Events(store.referring(id, from, to)),
-            (Self::Memory(store), Query::Unavailable(from, to)) => Rows::Unavailable(store.unavailable(id, from, to)),
-        })
+        match self {
+            Self::Sqlite(store) => store.read(id, query).map_err(|error| self.named(error)),
+            Self::Memory(store) => store.lock().read(id, query),
+        }
     }
 
     /// Removes old values from the files. Returns false if the call has to be repeated.
@@ -205,7 +195,7 @@ impl Store {
     pub(crate) async fn wipe(&self) -> Result<(), Error> {
         match self {
             Self::Memory(store) => {
-                store.wipe();
+                store.lock().0.clear();
                 Ok(())
             }
             Self::Sqlite(store) => {

@@ -15,7 +15,6 @@ use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::{ContentType, EventKind, Role};
 
 use super::*;
-use crate::store::BACK_TO_14;
 use crate::{ConversationQuery, ConversationSummary, Feed, Filter, Phone, PhoneSystem, Unsent};
 
 fn id(number: u64) -> ConversationId {
@@ -98,8 +97,8 @@ fn execute(folder: &Folder, sql: &str) {
     rusqlite::Connection::open(folder.database()).unwrap().execute_batch(sql).unwrap();
 }
 
-/// Returns a store of release 0.1.0 that a client has opened once, and the list of that client.
-/// With the seed 0, all conversations are alike.
+/// Returns a store without ranks and counts, as of release 0.1.0, that a client has opened once,
+/// and the list of that client. With the seed 0, all conversations are alike.
 async fn migrated(fake: &Fake, conversations: u64, mut seed: u64) -> (Folder, Vec<ConversationSummary>) {
     let mut below = |limit: u64| {
         seed = seed.wrapping_mul(6_364_136_223_846_793_005);
@@ -111,7 +110,7 @@ async fn migrated(fake: &Fake, conversations: u64, mut seed: u64) -> (Folder, Ve
     let mut changes = vec![Change::Account(Box::new(account))];
     changes.extend((0..conversations).flat_map(|number| conversation(number, &mut below)));
     open(&folder, Extent::Whole).0.write(&changes).unwrap();
-    execute(&folder, BACK_TO_14);
+    execute(&folder, "UPDATE conversations SET listed = NULL");
     let client = early(&folder).await;
     assert!(has_loaded(&client));
     let list = client.conversation_list();
@@ -153,10 +152,10 @@ async fn the_first_page_is_the_top_of_the_whole_list() {
         with_last.retain(|summary| summary.last.is_some());
         client.close().await;
         // These have expired since the last run.
-        execute(
-            &folder,
-            "INSERT INTO expiring SELECT conversation, seq, 1 FROM events WHERE (conversation + seq) % 7 = 0",
-        );
+        let expiring =
+            (0..300).flat_map(|number| [(number, 1), (number, 2)]).filter(|(number, seq)| (number + 1 + seq) % 7 == 0);
+        let expires = |(number, seq)| Change::Expires { conversation: id(number), seq: Seq(seq), at_ms: 1 };
+        open(&folder, Extent::Whole).0.write(&expiring.map(expires).collect::<Vec<_>>()).unwrap();
         let client = early(&folder).await;
         let page = follow(&mut client.find_conversations(ConversationQuery::new("")), Vec::new()).await;
         let without_last = page.iter().filter(|summary| summary.last.is_none()).map(|summary| summary.id);
@@ -226,14 +225,14 @@ impl PhoneSystem for NoJobs {
 async fn damage_beyond_the_first_page_is_reported_and_loses_nothing() {
     let fake = Fake::start();
     let (folder, list) = migrated(&fake, 210, 0).await;
-    execute(&folder, "UPDATE conversations SET member_count = -1 WHERE conversation = 1");
+    execute(&folder, "UPDATE conversations SET row = unhex('ffff7f' || hex(row)) WHERE conversation = 1");
     let phone = Phone::new(folder.options(), Arc::new(NoJobs));
     let client = soon(phone.client()).await.unwrap().unwrap();
     assert!(matches!(soon(client.conversations(Filter::All).older(1)).await, Err(Error::Store(_))));
     assert!(matches!(soon(client.connected()).await, Err(Error::Closed(ErrorCode::Internal))));
     assert!(matches!(soon(phone.client()).await, Err(Error::Store(_))));
 
-    execute(&folder, "UPDATE conversations SET member_count = 0");
+    execute(&folder, "UPDATE conversations SET row = substr(row, 4) WHERE conversation = 1");
     let client = early(&folder).await;
     assert_eq!(client.conversation_list(), list);
     client.close().await;

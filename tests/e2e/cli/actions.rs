@@ -4,7 +4,7 @@
 
 use rove_client::ids::Seq;
 use rove_client::{Content, Conversation, TimelineItem};
-use rove_client_core::storage::store::AWAITS_LIST;
+use rove_client_core::storage::fact::Fact;
 use rove_protocol::registry::PostExtension;
 use rove_tests::people::{PASSWORD, sign_up};
 use rove_tests::talk::{say, wait_for_events};
@@ -29,9 +29,7 @@ async fn history_that_the_device_lacks_is_an_error_without_the_server() {
     let carla = Rove::sign_up(&server, dir.path(), "carla");
     server.kill();
     // `sign-up` does not wait for the list, which may still have arrived before its end.
-    let store = rusqlite::Connection::open(carla.profile.join("rove.db")).unwrap();
-    store.execute("INSERT OR REPLACE INTO inbox VALUES (?1, 1)", [AWAITS_LIST.0]).unwrap();
-    drop(store);
+    crate::store::set_fact(&carla.profile.join("rove.db"), &Fact::AwaitsList(true));
     std::thread::scope(|scope| {
         scope.spawn(|| {
             carla.fails("list --wait 1", 4, "cannot load them");
@@ -54,7 +52,7 @@ async fn an_empty_list_that_was_loaded_needs_no_server() {
     assert_eq!(alice.prints("list --wait 1"), "");
 
     // Releases before 0.1.2 have no such row for an empty account.
-    rusqlite::Connection::open(alice.profile.join("rove.db")).unwrap().execute("DELETE FROM inbox", []).unwrap();
+    crate::store::delete_fact(&alice.profile.join("rove.db"), &Fact::AwaitsList(false));
     assert_eq!(alice.prints("list --wait 1 --archived --json"), "");
 }
 

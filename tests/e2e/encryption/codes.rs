@@ -92,9 +92,8 @@ async fn code_for_old_app(world: &World, alice: Client) -> (Client, String) {
 async fn take_session(world: &World, client: Client, name: &str) -> Session {
     let (account, device) = (client.account(), client.device());
     client.close().await;
-    let read = |store: rusqlite::Connection| store.query_row("SELECT secret FROM account", [], |row| row.get(0));
-    let secret: Vec<u8> = rusqlite::Connection::open(world.path(name)).and_then(read).unwrap();
-    let credentials = Credentials { account, device, secret: secret.into() };
+    let secret = crate::store::account(&world.path(name)).secret;
+    let credentials = Credentials { account, device, secret };
     Person { credentials, token: String::new() }.connect(&world.server).await
 }
 

@@ -119,9 +119,8 @@ async fn rove_13_6_3_an_import_keeps_what_the_log_no_longer_has() {
 
     // The server goes back to its backup, and keeps only the newer archive.
     let id = Code::parse(&code).unwrap().key(&rove_mls::OpenMls::new()).unwrap().id;
-    let read = |store: rusqlite::Connection| store.query_row("SELECT secret FROM account", [], |row| row.get(0));
-    let secret: Vec<u8> = rusqlite::Connection::open(world.path("alice")).and_then(read).unwrap();
-    let writer = Person { credentials: Credentials { account, device, secret: secret.into() }, token: String::new() };
+    let secret = crate::store::account(&world.path("alice")).secret;
+    let writer = Person { credentials: Credentials { account, device, secret }, token: String::new() };
     let mut session = writer.connect(&world.server).await;
     let vault = session.request(Method::GetVault, GetVault::new(Some(id)).encode_body()).await;
     let vault = Vault::decode_body(vault.body).unwrap();

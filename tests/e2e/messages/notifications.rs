@@ -8,11 +8,11 @@
     reason = "a test fails if something that it needs is missing"
 )]
 
-use std::path::Path;
 use std::process::Stdio;
 
 use rove_client::registry::ErrorCode;
 use rove_client::{Client, Error, Notice, Notifications, Options, StoreLocation};
+use rove_client_core::storage::fact::Fact;
 use rove_protocol::ids::{AccountId, DeviceId};
 use rove_tests::people::PASSWORD;
 use rove_tests::raw::{Credentials, Raw};
@@ -116,7 +116,7 @@ async fn rove_7_8_1_a_stream_resumes_at_another_node_over_every_http_version() {
     let conversation = bob.open_conversation(id).await.unwrap();
     carol.close().await;
     // As after `rove log-in`: the store knows only the node that was given.
-    rusqlite::Connection::open(&path).unwrap().execute("DELETE FROM nodes", []).unwrap();
+    crate::store::set_fact(&path, &Fact::Nodes(Vec::new()));
     let mut notifications = Notifications::open(Options::new(store), None).await.unwrap();
     wait_for_notice(&mut notifications, say(&conversation, "one").await.0).await;
     let last = tokio::task::block_in_place(|| cluster.node_mut(1).terminate());
@@ -138,12 +138,6 @@ async fn wait_for_notice(notifications: &mut Notifications, head: u64) {
     .await;
 }
 
-/// As after a quarter of an hour.
-fn expire_token(store: &Path) {
-    let database = rusqlite::Connection::open(store).unwrap();
-    assert_eq!(database.execute("UPDATE account SET access_token = 'expired'", []).unwrap(), 1);
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn the_command_prints_notifications_until_the_device_is_logged_out() {
     let dir = tempfile::tempdir().unwrap();
@@ -155,7 +149,7 @@ async fn the_command_prints_notifications_until_the_device_is_logged_out() {
     let alice = people::sign_up_with(&server, "alice", StoreLocation::File(store.clone())).await;
     let device = alice.device();
     alice.close().await;
-    expire_token(&store);
+    crate::store::expire_token(&store);
     let id = bob.create_direct("alice").await.unwrap();
     let conversation = bob.open_conversation(id).await.unwrap();
 

@@ -99,9 +99,7 @@ async fn one_row_detects_a_used_refresh_token_after_a_restart() {
 /// again.
 async fn with_expired_token(store: &Path, client: Client) -> Client {
     client.close().await;
-    let database = rusqlite::Connection::open(store).unwrap();
-    assert_eq!(database.execute("UPDATE account SET access_token = 'expired'", []).unwrap(), 1);
-    drop(database);
+    crate::store::expire_token(store);
     people::open(StoreLocation::File(store.to_owned())).await
 }
 

@@ -6,6 +6,7 @@ use super::conversations::Table;
 use super::io::Io;
 use super::{Answer, CallId, Client};
 use crate::encryption::{PublicKey, Siblings};
+use crate::storage::fact::Fact;
 
 pub(crate) fn is_checking_devices(client: &Client) -> bool {
     client.account.is_checking_devices()
@@ -13,7 +14,7 @@ pub(crate) fn is_checking_devices(client: &Client) -> bool {
 
 pub(super) fn begin_log_out(io: &mut Io, call: CallId) {
     io.decisions.is_logging_out = true;
-    io.write_decisions();
+    io.write_fact(Fact::LoggingOut(true));
     io.done_when_stored(call, Answer::Done);
 }
 
@@ -22,7 +23,7 @@ pub(crate) fn is_logging_out(client: &Client) -> bool {
 }
 
 pub(crate) fn undone_blocks(client: &Client) -> &[AccountId] {
-    &client.io.decisions.undone_blocks.0
+    &client.io.decisions.blocks.undone.0
 }
 
 pub(super) fn sibling_leaves(table: &mut Table) -> Vec<(DeviceId, PublicKey)> {
@@ -31,6 +32,6 @@ pub(super) fn sibling_leaves(table: &mut Table) -> Vec<(DeviceId, PublicKey)> {
 
 pub(super) fn exclude_removed_devices(io: &Io, table: &mut Table) {
     if let Some(keyring) = table.keyring_mut() {
-        Siblings::of(keyring).set_removed(io.decisions.removed_leaves());
+        Siblings::of(keyring).set_removed(io.decisions.devices.removed_leaves());
     }
 }

@@ -25,6 +25,7 @@ use crate::messages::timeline::{ItemId, LocalId, TimelineItem, UnavailableRange}
 use crate::outbox::{Cancel, Draft, Outcome};
 use crate::requests::http::{HttpFailure, HttpRequest};
 use crate::storage::lost::LostCommand;
+use crate::storage::map::{Query, Rows};
 use crate::storage::store::Change;
 use crate::types::{Carrier, ConnectionState, DeviceDetails, ExportPage, StoredEvent};
 
@@ -437,22 +438,4 @@ pub enum Note {
         method: Method,
         code: ErrorCode,
     },
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Query {
-    /// The events after this seq, up to this number, ascending.
-    After(Seq, usize),
-    /// The events before this seq, up to this number, ascending.
-    Before(Seq, usize),
-    /// The events that refer to seqs in this range, ascending.
-    Referring(Seq, Seq),
-    /// The unavailable ranges that begin in this range, ascending.
-    Unavailable(Seq, Seq),
-}
-
-#[derive(Debug)]
-pub enum Rows {
-    Events(Vec<(Seq, Bytes)>),
-    Unavailable(Vec<UnavailableRange>),
 }

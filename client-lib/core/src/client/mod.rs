@@ -52,12 +52,12 @@ use std::collections::VecDeque;
 use std::mem::take;
 
 pub use self::trust::Trust;
-use crate::clock::{self, Clock, Uptime};
+use crate::clock::{Clock, Uptime};
 use crate::connection::carriers::Carriers;
 use crate::encryption::{Keyring, Mls, Rules};
 use crate::error::Error;
 pub use crate::ids::{CallId, ConnectionId, StreamId};
-use crate::storage::decisions::Decisions;
+pub use crate::storage::map::{Query, Rows};
 pub use crate::storage::store::Expiring;
 use crate::storage::store::Loaded;
 use account::Account;
@@ -66,7 +66,7 @@ pub use backend::{BackendView, streamed_changes};
 use conversations::Conversations;
 use conversations::features::encryption;
 pub use conversations::{Conversation, ConversationQuery, FeedId, Filter, ItemChange, Shows};
-pub use event::{Action, Answer, Command, Early, Event, Note, Now, Query, Rows};
+pub use event::{Action, Answer, Command, Early, Event, Note, Now};
 use io::Io;
 use link::Link;
 pub use link::SLEPT_MS;
@@ -117,17 +117,19 @@ impl Client {
         let account = Account::new(loaded.account.take().unwrap_or_default());
         let nodes = loaded.nodes.clone();
         let networks = take(&mut loaded.networks_without_udp);
-        let restore = loaded.inbox.iter().find(|(partition, _)| *partition == crate::storage::store::RESTORE);
-        let mut io = Io::new(restore.map_or(0, |(_, time)| time.0));
-        io.decisions = Decisions::decode(take(&mut loaded.decisions));
+        let awaits_list = loaded.awaits_list;
+        let mut io = Io::new(loaded.restored_ms);
+        io.decisions = take(&mut loaded.decisions);
         let newest = loaded.conversations.iter().map(|row| row.last_message_id).max();
-        io.clock = Clock::load(&loaded.inbox, newest.unwrap_or_default());
-        loaded.inbox.retain(|(partition, _)| !clock::CURSORS.contains(partition));
+        io.clock = Clock::load(loaded.clock, newest.unwrap_or_default());
         for id in &loaded.outdated {
             io.write_row(*id);
         }
         let mut conversations = Conversations::new(&options, loaded);
         conversations.base.table.set_account(account.row());
+        if awaits_list {
+            conversations.base.exchange.inbox.await_list();
+        }
         let link = Link::new(options, nodes, networks);
         Self { io, link, account, conversations, outages: Outages::default(), actions: VecDeque::new() }
     }

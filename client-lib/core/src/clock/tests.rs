@@ -11,7 +11,7 @@ const START_MS: u64 = 500_000 * HOUR_MS;
 #[derive(Default)]
 struct World {
     clock: Clock,
-    disk: Vec<(PartitionId, MessageId)>,
+    disk: StoredClock,
     true_ms: u64,
     monotonic_ms: u64,
     /// `None` in a browser.
@@ -27,8 +27,8 @@ impl World {
         let wall_ms = self.true_ms.saturating_add_signed(self.device_error_ms);
         self.clock.offer_uptime(self.monotonic_ms, wall_ms, &|| self.uptime);
         self.clock.tick(self.monotonic_ms, wall_ms);
-        if let Some(values) = self.clock.take_unsaved(2 * START_MS) {
-            self.disk = CURSORS.into_iter().zip(values.map(MessageId)).collect();
+        if let Some(stored) = self.clock.take_unsaved(2 * START_MS) {
+            self.disk = stored;
         }
     }
 
@@ -53,7 +53,7 @@ impl World {
     fn restart(&mut self) {
         self.clock.stop();
         self.event();
-        self.clock = Clock::load(&self.disk, MessageId(0));
+        self.clock = Clock::load(self.disk, MessageId(0));
         self.monotonic_ms = 0;
     }
 

@@ -16,7 +16,7 @@ pub const MAX_PINS: usize = 11;
 
 /// The pins that a device trusts. Empty before the server first announces any.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct AnnouncedPins {
+pub struct AnnouncedPins {
     trusted: Many<Pin>,
     spare: Option<Pin>,
 }

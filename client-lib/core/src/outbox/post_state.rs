@@ -2,24 +2,12 @@
 
 use bytes::Bytes;
 use rove_protocol::error::DecodeError;
-use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, ConversationId, PostTag, Seq};
 use rove_protocol::limits;
-use rove_protocol::registry::PostExtension;
 use rove_protocol::wire::{Reader, Wire};
 
 use crate::encryption::stored;
-
-// Released stores have each fact as an extension of the post, with these ids.
-const SOURCE: u32 = u32::MAX;
-const ACKNOWLEDGED: u32 = u32::MAX - 1;
-const SEALED: u32 = u32::MAX - 2;
-const UNRESOLVED: u32 = u32::MAX - 4;
-const DEFERRED: u32 = u32::MAX - 5;
-const YIELDING: u32 = u32::MAX - 15;
-const LIFETIME: u32 = u32::MAX - 9;
-const MODERATION: u32 = u32::MAX - 17;
-const KEEPS_DATA: u32 = u32::MAX - 19;
+use crate::fields::{put_flag, put_optional, take_flag, take_optional};
 
 /// The facts about a post that are stored and never sent. Most posts have none.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -38,6 +26,35 @@ pub struct PostState {
     pub(crate) moderation: Option<Box<str>>,
     /// The post is an edit that still has to take the data of its message.
     pub(crate) keeps_data: bool,
+}
+
+/// A new field goes at the end.
+impl Wire for PostState {
+    fn put(&self, out: &mut Vec<u8>) {
+        put_flag(self.keeps_data, out);
+        put_optional(self.moderation.as_deref().map(String::from).as_ref(), out);
+        put_flag(self.is_yielding, out);
+        put_optional(self.lifetime.as_deref(), out);
+        put_optional(self.deferred.as_ref(), out);
+        put_optional(self.unresolved.as_ref(), out);
+        put_optional(self.sealed.as_deref(), out);
+        put_flag(self.is_acknowledged, out);
+        put_optional(self.source.as_deref(), out);
+    }
+
+    fn take(reader: &mut Reader) -> Result<Self, DecodeError> {
+        Ok(Self {
+            keeps_data: take_flag(reader),
+            moderation: take_optional::<String>(reader).map(Into::into),
+            is_yielding: take_flag(reader),
+            lifetime: take_optional(reader).map(Box::new),
+            deferred: take_optional(reader),
+            unresolved: take_optional(reader),
+            sealed: take_optional(reader).map(Box::new),
+            is_acknowledged: take_flag(reader),
+            source: take_optional(reader).map(Box::new),
+        })
+    }
 }
 
 /// When a post disappears if it is refused.
@@ -100,92 +117,37 @@ impl Wire for Unresolved {
     }
 }
 
-fn fact<T: Wire>(stored: &Extensions, id: u32) -> Option<T> {
-    T::take(&mut Reader::new(stored.get(id)?.clone())).ok()
-}
-
-impl PostState {
-    /// Returns the column in which a store keeps this state and the extensions of its post.
-    pub fn encode(&self, extensions: &Extensions) -> Bytes {
-        self.written_over(extensions.clone()).to_bytes()
-    }
-
-    /// Divides a decoded column of [`PostState::encode`].
-    pub fn split(stored: Extensions) -> (Self, Extensions) {
-        let state = Self {
-            source: fact(&stored, SOURCE).map(Box::new),
-            lifetime: fact(&stored, LIFETIME).map(Box::new),
-            is_acknowledged: stored.get(ACKNOWLEDGED).is_some(),
-            sealed: fact(&stored, SEALED).map(Box::new),
-            unresolved: fact(&stored, UNRESOLVED),
-            deferred: fact(&stored, DEFERRED),
-            is_yielding: stored.get(YIELDING).is_some(),
-            moderation: fact::<String>(&stored, MODERATION).map(Into::into),
-            keeps_data: stored.get(KEEPS_DATA).is_some(),
-        };
-        (state, Self::default().written_over(stored))
-    }
-
-    /// An absent fact removes its id, so no extension of a post comes back as a fact.
-    fn written_over(&self, mut extensions: Extensions) -> Extensions {
-        let facts = [
-            (LIFETIME, self.lifetime.as_deref().map(Wire::to_bytes)),
-            (SOURCE, self.source.as_deref().map(Wire::to_bytes)),
-            (ACKNOWLEDGED, self.is_acknowledged.then(Bytes::new)),
-            (SEALED, self.sealed.as_deref().map(Wire::to_bytes)),
-            (UNRESOLVED, self.unresolved.as_ref().map(Wire::to_bytes)),
-            (DEFERRED, self.deferred.as_ref().map(Wire::to_bytes)),
-            (YIELDING, self.is_yielding.then(Bytes::new)),
-            (MODERATION, self.moderation.as_deref().map(|reason| reason.to_owned().to_bytes())),
-            (KEEPS_DATA, self.keeps_data.then(Bytes::new)),
-        ];
-        for (id, value) in facts {
-            extensions = match value {
-                Some(value) => extensions.with(id, value),
-                None => extensions.with_flag(PostExtension(id), false),
-            };
-        }
-        extensions
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use rove_protocol::extension::Extensions;
+
     use super::*;
-
-    fn released_column() -> Extensions {
-        Extensions::default()
-            .with_format(true)
-            .with(0xffff_ffff, [&[7; 16][..], &[9]].concat().into())
-            .with(0xffff_fffe, Bytes::new())
-            .with(0xffff_fffd, vec![5, 2, b'h', b'i', 0].into())
-            .with(0xffff_fffb, vec![1, 0, 1, 3, 4].into())
-            .with(0xffff_fffa, vec![6; 16].into())
-    }
+    use crate::storage::released::tests::migrated_post;
 
     #[test]
-    fn a_released_column_opens_and_is_written_unchanged() {
-        let (state, extensions) = PostState::split(released_column());
+    fn each_invented_extension_of_a_release_becomes_its_field() {
+        let none = PostState::default;
+        let source = Box::new(ForwardedFiles { conversation: ConversationId([7; 16]), seq: Seq(7) });
+        let sealed = Box::new(SealedBody { epoch: 5, body: "hi".into(), target: None });
         let kept = vec![AccountId(3), AccountId(4)];
-        let expected = PostState {
-            source: Some(Box::new(ForwardedFiles { conversation: ConversationId([7; 16]), seq: Seq(9) })),
-            is_acknowledged: true,
-            lifetime: None,
-            sealed: Some(Box::new(SealedBody { epoch: 5, body: "hi".into(), target: None })),
-            unresolved: Some(Unresolved { lacks_target: true, mentions_author: false, formatted: true, kept }),
-            deferred: Some(PostTag([6; 16])),
-            is_yielding: false,
-            moderation: None,
-            keeps_data: false,
-        };
-        assert_eq!(state, expected);
-        assert_eq!(extensions, Extensions::default().with_format(true));
-        assert_eq!(state.encode(&extensions), released_column().to_bytes());
-    }
-
-    #[test]
-    fn no_extension_of_a_post_comes_back_as_a_fact() {
-        let column = PostState::default().encode(&released_column());
-        assert_eq!(PostState::split(Wire::from_bytes(&column).unwrap()).0, PostState::default());
+        let unresolved = Unresolved { lacks_target: true, mentions_author: false, formatted: true, kept };
+        let lifetime = Box::new(Lifetime { at_ms: None, timer_s: Some(8) });
+        let cases: [(u32, &[u8], PostState); 9] = [
+            (0, &[7; 17], PostState { source: Some(source), ..none() }),
+            (1, &[], PostState { is_acknowledged: true, ..none() }),
+            (2, &[5, 2, b'h', b'i', 0], PostState { sealed: Some(sealed), ..none() }),
+            (4, &[1, 0, 1, 3, 4], PostState { unresolved: Some(unresolved), ..none() }),
+            (5, &[6; 16], PostState { deferred: Some(PostTag([6; 16])), ..none() }),
+            (9, &[0, 1, 8], PostState { lifetime: Some(lifetime), ..none() }),
+            (15, &[], PostState { is_yielding: true, ..none() }),
+            (17, b"\x04rude", PostState { moderation: Some("rude".into()), ..none() }),
+            (19, &[], PostState { keeps_data: true, ..none() }),
+        ];
+        let own = Extensions::default().with_format(true);
+        for (below_max, value, state) in cases {
+            let draft = migrated_post(own.clone().with(u32::MAX - below_max, value.to_vec().into()));
+            assert_eq!(draft.state, state);
+            assert_eq!(draft.extensions, own);
+        }
     }
 }

@@ -1,12 +1,10 @@
 //! The decisions of the user that the server may lack: after a restore, or during a logout. The
-//! same record has the server's keys that the device has decided to trust.
+//! device also decides which keys of the server it trusts.
 //!
 //! A removal of a device is final, so the client repeats it. Another device may have ended a block
 //! in the time that the server has lost, so the client only warns about a missing block.
 
-use bytes::Bytes;
 use rove_protocol::ids::{AccountId, DeviceId};
-use rove_protocol::wire::{Reader, Wire};
 
 use crate::connection::pins::AnnouncedPins;
 use crate::encryption::{Many, PublicKey, RemovedLeaves, stored};
@@ -17,22 +15,35 @@ const REMOVED_DEVICES: usize = 256;
 /// Limit of the leaves of a removed device. It has several only if its store was copied.
 const LEAVES_PER_DEVICE: usize = 16;
 
-/// The stores keep this record as one value. Bytes at its end are ignored.
-#[derive(Debug, Default)]
-pub(crate) struct Decisions {
-    /// Oldest first.
-    removed: Many<RemovedDevice>,
-    /// `None` if the last removal is newer than the last check.
-    pub(crate) checked: Option<CheckedDevices>,
-    /// The accounts that were blocked before a restore, until the client has the new inbox.
-    pub(crate) doubted_blocks: Many<AccountId>,
-    /// Those of them that the restored server does not block, until the user decides again.
-    pub(crate) undone_blocks: Many<AccountId>,
+/// The decisions of a device. Each field is a [`Fact`](super::fact::Fact).
+#[derive(Debug, Clone, Default)]
+pub struct Decisions {
+    pub(crate) devices: RemovedDevices,
+    pub(crate) blocks: DoubtedBlocks,
     /// True from the start of a logout until the store is empty.
     pub(crate) is_logging_out: bool,
     pub(crate) pins: AnnouncedPins,
 }
-stored!(Decisions { removed, checked, doubted_blocks, undone_blocks } added { is_logging_out, pins });
+
+/// The devices that the user has removed from the account.
+#[derive(Debug, Clone, Default)]
+pub struct RemovedDevices {
+    /// Oldest first.
+    removed: Many<RemovedDevice>,
+    /// `None` if the last removal is newer than the last check.
+    pub(crate) checked: Option<CheckedDevices>,
+}
+stored!(RemovedDevices { removed, checked });
+
+/// The blocks that a restore may have undone.
+#[derive(Debug, Clone, Default)]
+pub struct DoubtedBlocks {
+    /// The accounts that were blocked before a restore, until the client has the new inbox.
+    pub(crate) doubted: Many<AccountId>,
+    /// Those of them that the restored server does not block, until the user decides again.
+    pub(crate) undone: Many<AccountId>,
+}
+stored!(DoubtedBlocks { doubted, undone });
 
 /// When the account was last known to have no removed device.
 #[derive(Debug, Clone, Copy)]
@@ -44,7 +55,7 @@ pub(crate) struct CheckedDevices {
 stored!(CheckedDevices { wall_ms, restored_ms });
 
 /// A restored server may assign an id again, so the id alone does not name a device.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct RemovedDevice {
     device: DeviceId,
     /// `None` if the server did not list the device at its removal.
@@ -82,12 +93,7 @@ impl KnownDevices {
     }
 }
 
-impl Decisions {
-    /// A store without decisions has no bytes.
-    pub(crate) fn decode(stored: Bytes) -> Self {
-        Self::take(&mut Reader::new(stored)).unwrap_or_default()
-    }
-
+impl RemovedDevices {
     pub(crate) fn has_removed_devices(&self) -> bool {
         !self.removed.0.is_empty()
     }
@@ -146,14 +152,17 @@ impl Decisions {
 
 #[cfg(test)]
 mod tests {
+    use rove_protocol::wire::Wire as _;
+
     use super::*;
 
     #[test]
     fn invented_devices_do_not_push_out_one_with_keys() {
         let known = KnownDevices { listed: Vec::new(), leaves: vec![(DeviceId(1), PublicKey::default())] };
-        let mut decisions = Decisions::default();
+        let mut decisions = RemovedDevices::default();
         (1..1_000).for_each(|device| decisions.remove(DeviceId(device), &known));
-        let RemovedLeaves { devices, keys } = Decisions::decode(decisions.to_bytes()).removed_leaves();
+        let RemovedLeaves { devices, keys } =
+            RemovedDevices::from_bytes(&decisions.to_bytes()).unwrap().removed_leaves();
         assert_eq!((devices.len(), devices[0], keys.len()), (REMOVED_DEVICES, DeviceId(1), 1));
     }
 }

@@ -12,14 +12,13 @@
 
 use rove_protocol::ids::{DeviceId, WriterId};
 use rove_protocol::registry::ErrorCode;
-use rove_protocol::wire::Wire as _;
 
 use crate::connection::address::{Address, canonical};
 use crate::connection::pins::decode;
 use crate::encryption::{IS_BUILT, with_former_device};
 use crate::error::Error;
 use crate::risk::Risk;
-use crate::storage::decisions::Decisions;
+use crate::storage::fact::Fact;
 use crate::storage::store::{AccountRow, Change, Loaded, OutboxRow};
 
 const ONLY_COPY: &str = "This device has encrypted or unsent messages of an account that was logged out, which \
@@ -97,7 +96,7 @@ impl<'a> Handover<'a> {
     }
 
     fn has_pin(&self, pin: &str) -> bool {
-        let is_announced = |pin| Decisions::decode(self.loaded.decisions.clone()).pins.contains(&pin);
+        let is_announced = |pin| self.loaded.decisions.pins.contains(&pin);
         pins(&self.earlier.server).any(|known| known == pin)
             || pin.strip_prefix("pin=").and_then(decode).is_some_and(is_announced)
     }
@@ -105,11 +104,11 @@ impl<'a> Handover<'a> {
     /// Returns the content of the client that logs in at `address` without a store. It has the pins
     /// that the same server has announced, because those of the address may be retired.
     pub fn for_log_in(&self, address: &str) -> Loaded {
-        let mut decisions = Decisions::default();
+        let mut loaded = Loaded::default();
         if self.is_same_server(address) {
-            decisions.pins = Decisions::decode(self.loaded.decisions.clone()).pins;
+            loaded.decisions.pins = self.loaded.decisions.pins.clone();
         }
-        Loaded { decisions: decisions.to_bytes(), ..Loaded::default() }
+        loaded
     }
 
     /// Returns the address at which to log in. If `server` has known and new pins, as before a
@@ -140,7 +139,7 @@ impl<'a> Handover<'a> {
         }
         let mut changes = vec![Change::Writer(writer)];
         if new.server != earlier.server {
-            changes.push(Change::Nodes(Vec::new()));
+            changes.push(Change::Fact(Fact::Nodes(Vec::new())));
         }
         if IS_BUILT && !self.loaded.keys.is_empty() {
             let rows = vec![with_former_device(&self.loaded.keys, earlier.device)];

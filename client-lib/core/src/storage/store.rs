@@ -20,19 +20,14 @@ use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, Partiti
 use rove_protocol::message::Settings;
 use rove_protocol::registry::{ConversationKind, ErrorCode, Role, Setting};
 
+use super::decisions::Decisions;
+use super::fact::Fact;
 pub use super::record::DeviceRecord;
+use crate::clock::StoredClock;
 use crate::types::AccountInfo;
 
-/// The partition whose inbox cursor is the time of the last restore that the store has dealt with.
-/// It is that of the directory, which has no inbox entries.
+/// As the partition of a [`Change::Inbox`], it stands for [`Fact::Restore`].
 pub const RESTORE: PartitionId = PartitionId(0);
-/// Another inbox cursor of no partition. It is 1 from the first `Welcome` of a store until its
-/// first `InboxSynced`. Releases before 0.1.2 lack it, so their `Welcome` counts as a loaded list.
-pub const AWAITS_LIST: PartitionId = PartitionId(u16::MAX);
-
-/// Another inbox cursor of no partition. It is 1 if the server's policy keeps users from changing
-/// their names.
-pub const FIXED_NAMES: PartitionId = PartitionId(u16::MAX - 1);
 
 /// The account and device of the store. There is one such row.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -156,7 +151,7 @@ impl ConversationRow {
         }
     }
 
-    /// Returns the row's part of [`Loaded::unread`], and a seq. The store adds the events after
+    /// Returns the row's part of [`Loaded::unread`], and a seq. Loading adds the events after
     /// that seq, up to the cursor. Usually there are none.
     pub fn counted(&self) -> (Unread, Seq) {
         let (unread, until) = Unread::decode(self.unread.clone()).unwrap_or_default();
@@ -205,17 +200,22 @@ pub struct Loaded {
     /// In the order in which they were queued.
     pub outbox: Vec<OutboxRow>,
     pub numbers: Vec<(ConversationId, WriterId, PostNo)>,
-    /// The inbox cursors, [`RESTORE`], [`AWAITS_LIST`], [`FIXED_NAMES`] and
-    /// [`crate::clock::CURSORS`].
+    /// The inbox cursors.
     pub inbox: Vec<(PartitionId, MessageId)>,
     pub names: Vec<NameRow>,
     /// The nodes of the cluster, best first.
     pub nodes: Vec<String>,
     /// The networks on which UDP did not work last time, newest first.
     pub networks_without_udp: Vec<String>,
-    /// The removed devices, the undone blocks, a logout and the announced pins, encoded; empty if
-    /// there never were any.
-    pub decisions: Bytes,
+    /// The time of the last restore of the cluster that the store has dealt with.
+    pub restored_ms: u64,
+    /// True from the first `Welcome` of a store until its first `InboxSynced`. Releases before
+    /// 0.1.2 lack this fact, so their `Welcome` counts as a loaded list.
+    pub awaits_list: bool,
+    /// True if the server's policy keeps users from changing their names.
+    pub has_fixed_names: bool,
+    pub clock: StoredClock,
+    pub decisions: Decisions,
     /// The highest local id that was ever assigned.
     pub last_local: u64,
     pub expiring: Expiring,
@@ -227,12 +227,12 @@ impl Loaded {
     /// Returns whether a logout has begun and was interrupted. The shell then empties the store
     /// instead of starting a client with it.
     pub fn is_logging_out(&self) -> bool {
-        super::decisions::Decisions::decode(self.decisions.clone()).is_logging_out
+        self.decisions.is_logging_out
     }
 
     /// Returns the server's `address` with the pins that count for this store.
     pub fn trusted_address(&self, address: &str) -> String {
-        super::decisions::Decisions::decode(self.decisions.clone()).pins.applied_to(address)
+        self.decisions.pins.applied_to(address)
     }
 }
 
@@ -293,17 +293,23 @@ pub enum Change {
     ForgetNames,
     /// The nodes of the cluster, best first.
     Nodes(Vec<String>),
-    /// Replaces [`Loaded::networks_without_udp`].
-    NetworksWithoutUdp(Vec<String>),
-    /// Replaces [`Loaded::decisions`].
-    Decisions(Bytes),
+    Fact(Fact),
 }
 
 impl Change {
+    /// Returns whether the change can alter the answer to a [`Query`](super::map::Query).
+    pub fn is_of_log(&self) -> bool {
+        matches!(
+            self,
+            Self::Event { .. } | Self::Unavailable { .. } | Self::Erase { .. } | Self::Forget(_) | Self::Remove { .. }
+        )
+    }
+
     pub fn is_durable(&self) -> bool {
         match self {
             // These are rare, and still useful when the server that sent them is gone.
-            Self::Account(_) | Self::Writer(_) | Self::Nodes(_) | Self::Decisions(_) => true,
+            Self::Account(_) | Self::Writer(_) | Self::Nodes(_) => true,
+            Self::Fact(fact) => fact.is_durable(),
             Self::Outbox { change, .. } => change.is_durable(),
             Self::Keys { is_durable, .. } => *is_durable,
             _ => false,

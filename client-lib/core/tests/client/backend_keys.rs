@@ -2,11 +2,11 @@
 
 use rove_client_core::client::{Command, Filter};
 use rove_client_core::conversation::consent::Standing;
-use rove_client_core::storage::store::{Change, ConversationRow, DeviceRecord, Loaded};
+use rove_client_core::storage::store::{Change, ConversationRow, Loaded};
 use rove_protocol::ids::Seq;
 use rove_protocol::message::{InboxLine, LineDetails, Settings};
 use rove_protocol::registry::{Role, Setting, StreamType};
-use rove_protocol::wire::Wire as _;
+use rove_protocol::wire::Wire;
 
 use super::consent::{group, room};
 use super::deleted::deletion;
@@ -39,9 +39,8 @@ fn a_stored_key_and_preservation_count_only_from_a_server_that_guards_them() {
     shell.down(StreamType::Inbox, &line(Role::Member, 0, 0));
     assert!(is_trusted(&shell));
     let row = |change: &Change| if let Change::Conversation(row) = change { Some(row.clone()) } else { None };
-    let mut row = *shell.writes.iter().flat_map(|all| all.iter()).filter_map(row).next_back().unwrap();
-    (row.record, row.settings) = DeviceRecord::split(Settings::from_bytes(&row.record.encode(&row.settings)).unwrap());
-    assert!(is_trusted(&opened_with(row)));
+    let row = *shell.writes.iter().flat_map(|all| all.iter()).filter_map(row).next_back().unwrap();
+    assert!(is_trusted(&opened_with(Wire::from_bytes(&row.to_bytes()).unwrap())));
     assert!(!is_trusted(&opened_with(ConversationRow { settings: of_backend(), ..ConversationRow::new(ROOM) })));
 }
 

@@ -3,6 +3,7 @@
 use proptest::prelude::*;
 use rove_client_core::client::{Action, Command, ConnectionId, Early, Event};
 use rove_client_core::connection::carriers::{Carriers, MAX_NETWORKS, QUIC_RETRY_MS};
+use rove_client_core::storage::fact::Fact;
 use rove_client_core::storage::store::{Change, Loaded};
 use rove_client_core::types::Carrier::{self, Quic, WebSocket};
 use rove_client_core::types::ConnectionState;
@@ -161,7 +162,7 @@ impl Device {
         let mut stored = None;
         while !self.shell.writes.is_empty() {
             for change in self.shell.writes.remove(0).iter() {
-                if let Change::NetworksWithoutUdp(networks) = change {
+                if let Change::Fact(Fact::NetworksWithoutUdp(networks)) = change {
                     stored = Some(networks.clone());
                 }
             }

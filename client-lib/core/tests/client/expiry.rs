@@ -1,7 +1,7 @@
 //! Disappearing messages.
 
 use rove_client_core::client::{Answer, Command, Event as Input, Shows};
-use rove_client_core::clock::CURSORS;
+use rove_client_core::clock::StoredClock;
 use rove_client_core::feed::timeline::End;
 use rove_client_core::storage::store::{Change, ConversationRow, Loaded};
 use rove_protocol::extension::Extensions;
@@ -66,9 +66,9 @@ fn a_message_that_is_not_stored_leaves_its_feed() {
 
 #[test]
 fn a_restarted_client_erases_without_a_connection() {
-    let inbox = CURSORS.into_iter().zip([500, 1, 500].map(MessageId)).collect();
+    let clock = StoredClock { confirmed_ms: 500, boot: 1, uptime_ms: 500 };
     let mut shell =
-        Shell::with(&["a"], Loaded { inbox, expiring: [(1_100, ROOM, Seq(1))].into(), ..Loaded::default() });
+        Shell::with(&["a"], Loaded { clock, expiring: [(1_100, ROOM, Seq(1))].into(), ..Loaded::default() });
     assert_eq!([1_099, 1_100].map(|now_ms| erases_at(&mut shell, now_ms)), [false, true]);
 }
 

@@ -288,7 +288,7 @@ fn healing_continues_after_refusals_of_the_server() {
 #[test]
 fn rove_6_2_11_a_server_from_before_the_known_restore_is_refused() {
     use rove_client_core::client::{Action, Event};
-    use rove_client_core::storage::store::{Loaded, RESTORE};
+    use rove_client_core::storage::store::Loaded;
     use rove_protocol::message::{Restore, Welcome};
 
     use crate::shell::{Shell, welcome};
@@ -297,8 +297,7 @@ fn rove_6_2_11_a_server_from_before_the_known_restore_is_refused() {
     for (restored_ms, server_time_ms, is_refused) in
         [(0, 90, true), (0, 10, true), (40, 90, true), (50, 90, false), (60, 90, false), (40, 45, false)]
     {
-        let inbox = vec![(RESTORE, rove_protocol::ids::MessageId(50))];
-        let mut shell = Shell::with(&["old", "new"], Loaded { inbox, ..Loaded::default() });
+        let mut shell = Shell::with(&["old", "new"], Loaded { restored_ms: 50, ..Loaded::default() });
         shell.command(0, Command::Start);
         shell.handle(Event::Connected { connection: shell.connections[0].0, early: None });
         let restore = (restored_ms > 0).then(|| Restore::new(restored_ms, 1));

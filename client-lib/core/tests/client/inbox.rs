@@ -1,6 +1,7 @@
 //! An inbox that the server closes, and entries that overtake other streams.
 
 use rove_client_core::client::{Action, Command, Event};
+use rove_client_core::storage::fact::Fact;
 use rove_client_core::storage::store::{Change, Loaded};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, MessageId, PartitionId, Seq};
@@ -56,7 +57,8 @@ fn a_store_has_loaded_its_list_only_after_a_whole_inbox() {
         while !shell.writes.is_empty() {
             for change in shell.writes.remove(0).iter() {
                 match change {
-                    Change::Nodes(nodes) => stored.nodes.clone_from(nodes),
+                    Change::Fact(Fact::Nodes(nodes)) => stored.nodes.clone_from(nodes),
+                    Change::Fact(Fact::AwaitsList(awaits)) => stored.awaits_list = *awaits,
                     Change::Inbox(partition, id) => stored.inbox = vec![(*partition, *id)],
                     _ => {}
                 }

@@ -62,9 +62,7 @@ fn stored_cursor(shell: &mut Shell) -> Option<u64> {
     let mut newest = None;
     while !shell.writes.is_empty() {
         for change in shell.writes.remove(0).iter() {
-            if let Change::Inbox(partition, id) = change
-                && *partition != rove_client_core::storage::store::AWAITS_LIST
-            {
+            if let Change::Inbox(_, id) = change {
                 newest = Some(id.0);
             }
         }

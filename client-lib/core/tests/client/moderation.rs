@@ -9,7 +9,7 @@ use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, DeviceId, MessageId, PostNo, Seq, WriterId};
 use rove_protocol::message::{Event as LogEvent, Message as _, Posted, Refused};
 use rove_protocol::registry::{ErrorCode, EventKind, StreamType};
-use rove_protocol::wire::Wire as _;
+use rove_protocol::wire::Wire;
 
 use super::feeds::{TIMELINE, more};
 use super::shell::{ROOM, Shell, event, hello};
@@ -40,9 +40,8 @@ fn written_row(shell: &Shell) -> OutboxRow {
         Change::Outbox { change: outbox::Change::Put(item), .. } => Some(item.clone()),
         _ => None,
     };
-    let mut item = shell.writes.iter().flat_map(|all| all.iter()).filter_map(put).next_back().unwrap();
-    let column = Extensions::from_bytes(&item.draft.state.encode(&item.draft.extensions)).unwrap();
-    (item.draft.state, item.draft.extensions) = PostState::split(column);
+    let item = shell.writes.iter().flat_map(|all| all.iter()).filter_map(put).next_back().unwrap();
+    let item = Wire::from_bytes(&item.to_bytes()).unwrap();
     OutboxRow { conversation: ROOM, item, refused: Some(ErrorCode::Forbidden) }
 }
 

@@ -65,9 +65,8 @@ impl QuotaWorld {
         self.effects = Effects::default();
         self.outbox = Outbox::new(WRITER, OUTBOX_POSTS);
         self.outbox.restore_number(WRITER, self.stored_number);
-        for mut item in self.disk.values().cloned() {
-            let column = item.draft.state.encode(&item.draft.extensions);
-            item.draft.state = PostState::split(Wire::from_bytes(&column).unwrap()).0;
+        for item in self.disk.values() {
+            let item = Wire::from_bytes(&item.to_bytes()).unwrap();
             self.outbox.restore_item(item, None);
         }
         self.connect();

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use rove_client_core::client::{Answer, Command, Event, PasswordChange};
+use rove_client_core::storage::memory::MemoryStore;
 use rove_client_core::storage::store::{Change, Loaded};
 use rove_protocol::ids::DeviceId;
 use rove_protocol::message::Restore;
@@ -15,7 +16,7 @@ type Login = (u64, u64);
 /// A client, its stored decisions, and the directory of a server that assigns ids again.
 struct Household {
     shell: Shell,
-    stored: Bytes,
+    stored: MemoryStore,
     devices: Vec<Login>,
     restored_ms: u64,
     /// The calls with this method fail.
@@ -29,12 +30,13 @@ impl Household {
     fn new() -> Self {
         let devices = vec![(1, 1), (2, 2), (3, 3)];
         let shell = Shell::new(&["a"]);
-        Self { shell, stored: Bytes::new(), devices, restored_ms: 1, refused: "", lies: false, requests: 0 }
+        Self { shell, stored: MemoryStore::default(), devices, restored_ms: 1, refused: "", lies: false, requests: 0 }
     }
 
     fn restart(&mut self) {
         let now_ms = self.shell.now_ms;
-        self.shell = Shell::with(&["a"], Loaded { decisions: self.stored.clone(), ..Loaded::default() });
+        self.shell =
+            Shell::with(&["a"], Loaded { decisions: self.stored.load().unwrap().decisions, ..Loaded::default() });
         self.shell.now_ms = now_ms;
         self.shell.command(0, Command::Start);
         let connection = self.shell.connections[0].0;
@@ -50,9 +52,7 @@ impl Household {
             self.shell.handle(Event::Woke);
             while let Some(changes) = self.shell.writes.pop() {
                 for change in changes.iter().filter(|change| change.is_durable()) {
-                    if let Change::Decisions(stored) = change {
-                        self.stored = stored.clone();
-                    }
+                    self.stored.write(change).unwrap();
                 }
                 self.shell.handle(Event::Stored(Ok(())));
             }

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use rove_client_core::client::{Action, Command, ConnectionId, Event, Query, Rows, StreamId};
 use rove_client_core::messages::unread::counts;
-use rove_client_core::outbox;
-use rove_client_core::storage::store::{Change, ConversationRow, Loaded, OutboxRow};
+use rove_client_core::storage::memory::MemoryStore;
+use rove_client_core::storage::store::{Change, ConversationRow, Loaded};
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PartitionId, PostNo, Seq, WriterId};
 use rove_protocol::message::{
     Body, Closed, Confirmed, ControlUp, ConversationInfo, ConversationUp, Erasures, Event as LogEvent, Fetch, FetchUp,
@@ -22,18 +22,15 @@ pub(crate) const ME: AccountId = AccountId(1);
 
 /// The content of the store.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Disk {
-    loaded: Loaded,
-    events: BTreeMap<(ConversationId, Seq), Bytes>,
-}
+pub(crate) struct Disk(MemoryStore);
 
 impl Disk {
     /// Writes a transaction. A crash may follow, so the stored counts must equal a recount.
     pub(crate) fn write(&mut self, changes: &[Change]) {
         for change in changes {
-            self.apply(change);
+            self.0.write(change).unwrap();
         }
-        for row in &self.loaded.conversations {
+        for row in &self.load().conversations {
             let (stored, until) = row.counted();
             assert!(until >= row.held.cursor, "a start would read events");
             assert_eq!(stored.count(row.read), self.recount(row, None), "{row:?}");
@@ -42,82 +39,20 @@ impl Disk {
 
     /// Counts the unread messages among the stored events, without those of a blocked account.
     pub(crate) fn recount(&self, row: &ConversationRow, blocked: Option<AccountId>) -> u64 {
-        let rows = self.before(row.id, row.held.cursor.next(), usize::MAX).into_iter();
-        let events = rows.map(|(_, encoded)| LogEvent::decode_body(encoded).unwrap());
-        events.filter(|event| event.seq > row.read && counts(event, ME) && Some(event.author) != blocked).count() as u64
-    }
-
-    fn apply(&mut self, change: &Change) {
-        let Loaded { conversations, inbox, names, expiring, .. } = &mut self.loaded;
-        match change.clone() {
-            Change::Conversation(row) => {
-                conversations.retain(|other| other.id != row.id);
-                conversations.push(*row);
-            }
-            Change::Event { conversation, seq, encoded, .. } => _ = self.events.insert((conversation, seq), encoded),
-            Change::Expires { conversation, seq, at_ms } => _ = expiring.insert((at_ms, conversation, seq)),
-            Change::Expired { conversation, seq } => expiring.retain(|one| (one.1, one.2) != (conversation, seq)),
-            Change::Erase { conversation, erasure } => {
-                for (_, event) in self.events.iter_mut().filter(|((of, _), _)| *of == conversation) {
-                    *event = erasure.apply_to_row(event).unwrap_or_else(|| event.clone());
-                }
-            }
-            Change::Forget(id) => {
-                self.events.retain(|(of, _), _| *of != id);
-                expiring.retain(|(_, of, _)| *of != id);
-            }
-            Change::Inbox(partition, id) => {
-                inbox.retain(|(other, _)| *other != partition);
-                inbox.push((partition, id));
-            }
-            Change::Name(info) => names.push(info),
-            Change::Decisions(record) => self.loaded.decisions = record,
-            Change::ForgetNames => names.clear(),
-            Change::Outbox { conversation, change } => self.apply_to_outbox(conversation, change),
-            _ => {}
-        }
-    }
-
-    fn apply_to_outbox(&mut self, conversation: ConversationId, change: outbox::Change) {
-        let Loaded { outbox, numbers, last_local, .. } = &mut self.loaded;
-        match change {
-            outbox::Change::Put(item) => {
-                *last_local = item.local.0.max(*last_local);
-                numbers.extend(item.number.map(|number| (conversation, item.writer, number)));
-                outbox.retain(|row| row.item.local != item.local);
-                outbox.push(OutboxRow { conversation, item, refused: None });
-                outbox.sort_by_key(|row| row.item.local);
-            }
-            outbox::Change::Refused(local, code) => {
-                outbox.iter_mut().find(|row| row.item.local == local).unwrap().refused = Some(code);
-            }
-            outbox::Change::Cancel(local) | outbox::Change::Remove(local) => {
-                outbox.retain(|row| row.item.local != local);
-            }
-        }
+        let Rows::Events(rows) = self.read(row.id, Query::After(row.read, usize::MAX)) else { panic!("no events") };
+        let events = rows.into_iter().map(|(_, encoded)| LogEvent::decode_body(encoded).unwrap());
+        events
+            .filter(|event| event.seq <= row.held.cursor && counts(event, ME) && Some(event.author) != blocked)
+            .count() as u64
     }
 
     pub(crate) fn read(&self, id: ConversationId, query: Query) -> Rows {
-        let rows = self.before(id, Seq(u64::MAX), usize::MAX).into_iter();
-        super::rows(&rows.map(|(_, encoded)| LogEvent::decode_body(encoded).unwrap()).collect::<Vec<_>>(), query)
+        self.0.read(id, query).unwrap()
     }
 
+    /// Leaves out the nodes, so that each start connects to the same one.
     pub(crate) fn load(&self) -> Loaded {
-        let unread = self.loaded.conversations.iter().map(|row| (row.id, row.counted().0)).collect();
-        Loaded { unread, ..self.loaded.clone() }
-    }
-
-    fn before(&self, id: ConversationId, before: Seq, limit: usize) -> Vec<(Seq, Bytes)> {
-        let newest = self.events.range((id, Seq(0))..(id, before)).rev().take(limit);
-        let mut rows: Vec<_> = newest.map(|((_, seq), event)| (*seq, event.clone())).collect();
-        rows.reverse();
-        rows
-    }
-
-    /// Returns the ids of the stored events.
-    pub(crate) fn ids(&self, id: ConversationId) -> Vec<MessageId> {
-        let rows = self.before(id, Seq(u64::MAX), usize::MAX).into_iter();
-        rows.map(|(_, encoded)| LogEvent::decode_body(encoded).unwrap().message_id).collect()
+        Loaded { nodes: Vec::new(), ..self.0.load().unwrap() }
     }
 }
 

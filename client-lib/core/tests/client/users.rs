@@ -4,7 +4,7 @@ use rove_client_core::accounts::users::mention_of;
 use rove_client_core::client::{Command, FeedId, Filter, Shows};
 use rove_client_core::compose::{Message, PostOptions};
 use rove_client_core::messages::format::SpanKind;
-use rove_client_core::storage::store::{AccountRow, AppInfo, FIXED_NAMES, Loaded, NameRow};
+use rove_client_core::storage::store::{AccountRow, AppInfo, Loaded, NameRow};
 use rove_client_core::types::AccountInfo;
 use rove_protocol::ids::{AccountId, MessageId};
 use rove_protocol::message::{
@@ -58,7 +58,7 @@ fn post(shell: &Shell, text: &str) -> rove_client_core::outbox::Draft {
 #[test]
 fn namesakes_have_their_ids_only_where_users_choose_names() {
     let users = knowing(&[("buyer-1", "Anna"), ("buyer-2", "Anna"), ("buyer-3", "")]);
-    let mut shell = Shell::with(&["a"], Loaded { inbox: vec![(FIXED_NAMES, MessageId(1))], ..users });
+    let mut shell = Shell::with(&["a"], Loaded { has_fixed_names: true, ..users });
     assert_eq!([2, 3, 4].map(|account| label(&shell, account)), ["Anna", "Anna", "buyer-3"]);
     assert_eq!(shell.client.account_info(AccountId(4)).shown_name(), "buyer-3");
     shell.command(0, Command::Start);

@@ -8,16 +8,15 @@
 use bytes::Bytes;
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::error::Unspecified;
-use rove_client_core::encryption::RowChange;
-use rusqlite::{Connection, OptionalExtension as _, Row, Transaction, params};
+use rusqlite::{Connection, OptionalExtension as _, Row, params};
 
 use super::values::blob;
 use crate::system::random_bytes;
 
 /// A slot without a name is free.
 pub(super) const KEYS: &str = "
-CREATE TABLE IF NOT EXISTS keys (slot INTEGER PRIMARY KEY, name BLOB UNIQUE, sealed BLOB) STRICT;
-CREATE TABLE IF NOT EXISTS key_secrets (slot INTEGER PRIMARY KEY, secret BLOB NOT NULL) STRICT;
+CREATE TABLE keys (slot INTEGER PRIMARY KEY, name BLOB UNIQUE, sealed BLOB) STRICT;
+CREATE TABLE key_secrets (slot INTEGER PRIMARY KEY, secret BLOB NOT NULL) STRICT;
 ";
 
 type Secret = [u8; 32];
@@ -51,27 +50,21 @@ fn slot(connection: &Connection, name: Option<&[u8]>) -> rusqlite::Result<Option
     find.query_row([name], |row| row.get(0)).optional()
 }
 
-pub(super) fn apply(transaction: &Transaction<'_>, rows: &[RowChange]) -> rusqlite::Result<()> {
-    for (name, value) in rows {
-        let slot = match (slot(transaction, Some(&name[..]))?, value) {
-            (None, None) => continue,
-            (None, Some(_)) => slot(transaction, None)?,
-            (used, _) => used,
-        };
-        let secret: Secret = random_bytes();
-        let sealed = value.as_ref().map(|value| seal(&secret, name, value)).transpose().map_err(damaged)?;
-        // `REPLACE` would delete the row of the secret first, and could move others.
-        let slot: i64 = transaction
-            .prepare_cached(
-                "INSERT INTO key_secrets VALUES (?1, ?2) ON CONFLICT DO UPDATE SET secret = ?2 RETURNING slot",
-            )?
-            .query_row(params![slot, secret], |row| row.get(0))?;
-        let name = value.as_ref().map(|_| &name[..]);
-        transaction
-            .prepare_cached("INSERT OR REPLACE INTO keys VALUES (?1, ?2, ?3)")?
-            .execute(params![slot, name, sealed])?;
-    }
-    Ok(())
+/// Writes a row, or deletes it.
+pub(super) fn set(connection: &Connection, name: &[u8], value: Option<&Bytes>) -> rusqlite::Result<()> {
+    let slot = match (slot(connection, Some(name))?, value) {
+        (None, None) => return Ok(()),
+        (None, Some(_)) => slot(connection, None)?,
+        (used, _) => used,
+    };
+    let secret: Secret = random_bytes();
+    let sealed = value.map(|value| seal(&secret, name, value)).transpose().map_err(damaged)?;
+    // `REPLACE` would delete the row of the secret first, and could move others.
+    let slot: i64 = connection
+        .prepare_cached("INSERT INTO key_secrets VALUES (?1, ?2) ON CONFLICT DO UPDATE SET secret = ?2 RETURNING slot")?
+        .query_row(params![slot, secret], |row| row.get(0))?;
+    let values = params![slot, value.map(|_| name), sealed];
+    connection.prepare_cached("INSERT OR REPLACE INTO keys VALUES (?1, ?2, ?3)")?.execute(values).map(drop)
 }
 
 /// Returns all rows, as [`Loaded::keys`](rove_client_core::storage::store::Loaded::keys).

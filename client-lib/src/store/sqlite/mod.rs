@@ -1,24 +1,27 @@
 //! The store on disk: an SQLite database in WAL mode.
 
-mod changes;
 mod checkpoints;
 mod first_page;
 mod keys;
 mod load;
-mod outbox;
+mod map;
+#[cfg(all(test, unix))]
+mod migration_tests;
 #[cfg(feature = "encryption")]
 mod peek;
 #[cfg(test)]
 mod reader_tests;
+mod released;
 mod schema;
 mod search;
-mod timeline;
 mod values;
 
 use std::path::{Path, PathBuf};
 
 use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use rove_client_core::outbox::Change as OutboxChange;
+use rove_client_core::storage::map::{Query, Rows, at_once};
+use rove_client_core::storage::store::{AccountRow, Change, Loaded};
 use rove_protocol::ids::{ConversationId, WriterId};
 use rove_protocol::registry::ErrorCode;
 use rusqlite::{Connection, OptionalExtension, params};
@@ -28,14 +31,11 @@ use super::secrets::Secrets;
 use super::sidecar::{Sidecar, StoreLock, check_not_moved};
 use crate::Error;
 use crate::system::disk_error;
-use changes::{apply, change_conversation, conversation_key};
 use checkpoints::Checkpoints;
+use map::{Tables, Writing};
 #[cfg(feature = "encryption")]
 pub(crate) use peek::Peek;
-use rove_client_core::storage::store::{AccountRow, Change, Loaded};
-#[cfg(test)]
-pub(crate) use schema::BACK_TO_14;
-use values::{failed, int, sixteen, uint};
+use values::{failed, int, uint};
 
 struct Inner {
     connection: Connection,
@@ -89,7 +89,7 @@ fn connect(path: &Path) -> Result<(StoreLock, Checkpoints, Connection), Error> {
 
 /// Returns the store's writer and the number of commits that assigned post numbers.
 fn numbers(connection: &Connection) -> Result<Option<(WriterId, u64)>, Error> {
-    let read = |row: &rusqlite::Row<'_>| Ok((WriterId(sixteen(row, 0)?), uint(row, 1)?));
+    let read = |row: &rusqlite::Row<'_>| Ok((WriterId(row.get(0)?), uint(row, 1)?));
     connection.query_row("SELECT writer, commits FROM writer", [], read).optional().map_err(failed)
 }
 
@@ -108,12 +108,8 @@ impl SqliteStore {
         }
         let (lock, checkpoints, connection) = connect(path)?;
         let ((mut sidecar, beside), stored) = (Sidecar::open(path)?, numbers(&connection)?);
-        let page = if extent == Extent::FirstPage && stored == beside {
-            first_page::load(&connection).map_err(failed)?
-        } else {
-            None
-        };
-        let mut loaded = page.map_or_else(|| load::load(&connection), Ok).map_err(failed)?;
+        let page = if extent == Extent::FirstPage && stored == beside { first_page::load(&connection)? } else { None };
+        let mut loaded = page.map_or_else(|| load::load(&connection), Ok)?;
         let (writer, commits) = match (stored, beside) {
             (Some(stored), Some(beside)) if stored == beside => stored,
             (stored, _) => {
@@ -122,7 +118,7 @@ impl SqliteStore {
                 sidecar.write(writer.0, writer.1)?;
                 connection
                     .execute(
-                        "INSERT INTO writer VALUES (1, ?1, ?2, 0) ON CONFLICT DO UPDATE SET writer = ?1, commits = ?2",
+                        "INSERT INTO writer VALUES (1, ?1, ?2) ON CONFLICT DO UPDATE SET writer = ?1, commits = ?2",
                         params![writer.0.0, int(writer.1)],
                     )
                     .map_err(failed)?;
@@ -144,7 +140,7 @@ impl SqliteStore {
     /// Loads all after a first page, which has brought the `account` with its secrets.
     pub(in crate::store) fn load_whole(&self, account: AccountRow) -> Result<Loaded, Error> {
         let inner = self.inner()?;
-        Ok(Loaded { account: Some(account), writer: inner.writer, ..load::load(&inner.connection).map_err(failed)? })
+        Ok(Loaded { account: Some(account), writer: inner.writer, ..load::load(&inner.connection)? })
     }
 
     /// Adds the account's secrets from the app's store. If they are still in the database, moves
@@ -209,7 +205,7 @@ impl SqliteStore {
         let (Some(secrets), [Change::Account(row)]) = (&self.secrets, changes) else {
             return self.inner()?.write(changes);
         };
-        let earlier = load::account(&self.inner()?.connection).map_err(failed)?;
+        let earlier = load::account(&self.inner()?.connection)?;
         // The store is not locked during this call, because the key chain may ask the user.
         let without = Change::Account(Box::new(secrets.take_out(row)?));
         let written = self.inner()?.write(&[without]);
@@ -221,6 +217,10 @@ impl SqliteStore {
             (Ok(()), None) => {}
         }
         written
+    }
+
+    pub(in crate::store) fn read(&self, id: ConversationId, query: Query) -> Result<Rows, Error> {
+        at_once(query.read(&Tables(&self.inner()?.connection), id))
     }
 
     /// Empties the WAL, which has old versions of the pages. Returns false if another process
@@ -239,7 +239,7 @@ impl SqliteStore {
     pub(in crate::store) fn wipe(&self) -> Result<(), Error> {
         self.pause();
         let (_lock, checkpoints, mut connection) = connect(&self.path)?;
-        let account = load::account(&connection).map_err(failed)?;
+        let account = load::account(&connection)?;
         // A failure must stop neither a logout nor the login of the next account.
         if let (Some(secrets), Some(row)) = (&self.secrets, account)
             && let Err(error) = secrets.forget(&row)
@@ -298,7 +298,7 @@ impl Inner {
         if (writer, commits) != (self.writer, self.commits) {
             self.sidecar.write(writer, commits)?;
         }
-        let result = self.transact(changes, writer, commits).map_err(failed);
+        let result = self.transact(changes, writer, commits);
         match result {
             Ok(()) => (self.writer, self.commits) = (writer, commits),
             // If this fails as well, the next opening takes a new writer without need.
@@ -308,39 +308,13 @@ impl Inner {
         result
     }
 
-    fn transact(&mut self, changes: &[Change], writer: WriterId, commits: u64) -> rusqlite::Result<()> {
-        let transaction = self.connection.transaction()?;
+    fn transact(&mut self, changes: &[Change], writer: WriterId, commits: u64) -> Result<(), Error> {
+        let transaction = self.connection.transaction().map_err(failed)?;
         if (writer, commits) != (self.writer, self.commits) {
-            transaction
-                .prepare_cached("UPDATE writer SET writer = ?1, commits = ?2")?
-                .execute(params![writer.0, int(commits)])?;
+            let update = transaction.prepare_cached("UPDATE writer SET writer = ?1, commits = ?2");
+            update.and_then(|mut update| update.execute(params![writer.0, int(commits)])).map_err(failed)?;
         }
-        let mut last: Option<(ConversationId, i64)> = None;
-        let mut texts = search::Touched::default();
-        for change in changes {
-            let key = match change_conversation(change) {
-                None => 0,
-                Some(id) => match last {
-                    Some((known, key)) if known == id => key,
-                    _ => {
-                        let key = conversation_key(&transaction, id)?;
-                        last = Some((id, key));
-                        key
-                    }
-                },
-            };
-            if matches!(change, Change::Erase { .. } | Change::Remove { .. }) {
-                // Otherwise the end of the transaction would add erased texts to the index.
-                std::mem::take(&mut texts).index(&transaction)?;
-            }
-            apply(&transaction, key, change)?;
-            match change {
-                Change::Event { encoded, .. } => texts.event(key, encoded),
-                Change::Forget(_) => texts.forget(key),
-                _ => {}
-            }
-        }
-        texts.index(&transaction)?;
-        transaction.commit()
+        Writing::new(&transaction).apply(changes)?;
+        transaction.commit().map_err(failed)
     }
 }

@@ -7,15 +7,16 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use rove_client_core::messages::search::{Entry, Query, Wanted, excerpt, shown, text_of};
-use rove_protocol::ids::{AccountId, ConversationId, Seq};
+use rove_client_core::messages::search::{Entry, Query, Wanted, excerpt, text_of};
+use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::{Body as _, Event};
 use rove_protocol::registry::EventKind;
 use rove_text::tokens;
-use rusqlite::{Connection, OptionalExtension as _, Transaction, params};
+use rusqlite::{Connection, OptionalExtension as _, params};
 
 use super::SqliteStore;
-use super::values::{blob, failed, int, sixteen, uint};
+use super::map::conversation_number;
+use super::values::{blob, failed, int, uint};
 use crate::Error;
 
 /// The index. The row id of an entry combines the conversation's key and the message's seq, see
@@ -36,41 +37,38 @@ fn row(key: i64, seq: Seq) -> Option<i64> {
     (key < 1 << (62 - SEQ_BITS)).then_some((key << SEQ_BITS) | seq)
 }
 
-/// The messages that a transaction has changed. Each is indexed once at the end, however many edits
-/// it has.
+/// The messages whose entries are outdated, each with its event if that is at hand. A message is
+/// indexed once, from the events that the store has by then, however many edits it has got.
 #[derive(Default)]
-pub(super) struct Touched(BTreeMap<(i64, Seq), Written>);
-
-#[derive(Default)]
-struct Written {
-    message: Option<Event>,
-    changes: Vec<Event>,
-}
+pub(super) struct Touched(BTreeMap<(i64, Seq), Option<Event>>);
 
 impl Touched {
-    pub(super) fn event(&mut self, key: i64, encoded: &Bytes) {
-        // A damaged event is reported when it is shown.
-        let Ok(event) = Event::decode_body(encoded.clone()) else { return };
-        let message = if event.kind == EventKind::Message { event.seq } else { event.refers_to };
+    /// Notes a new event, or what an erasure has left of one.
+    pub(super) fn event(&mut self, key: i64, event: Event) {
         match event.kind {
-            EventKind::Message => self.0.entry((key, message)).or_default().message = Some(event),
-            EventKind::Edit | EventKind::Deletion => self.0.entry((key, message)).or_default().changes.push(event),
+            EventKind::Message => _ = self.0.insert((key, event.seq), Some(event)),
+            EventKind::Edit | EventKind::Deletion => self.message(key, event.refers_to),
             _ => {}
         }
     }
 
-    /// Removes a conversation whose events were deleted.
-    pub(super) fn forget(&mut self, key: i64) {
-        self.0.retain(|(of, _), _| *of != key);
+    pub(super) fn message(&mut self, key: i64, seq: Seq) {
+        self.0.entry((key, seq)).or_default();
     }
 
-    pub(super) fn index(self, transaction: &Transaction<'_>) -> rusqlite::Result<()> {
+    /// Deletes the entries of deleted events.
+    pub(super) fn remove(&mut self, connection: &Connection, key: i64, from: Seq, to: Seq) -> rusqlite::Result<()> {
+        self.0.retain(|touched, _| !((key, from)..=(key, to)).contains(touched));
+        let rows = [row(key, from), row(key, to.min(Seq((1 << SEQ_BITS) - 1)))];
+        connection.execute("DELETE FROM texts WHERE rowid BETWEEN ?1 AND ?2", rows).map(drop)
+    }
+
+    pub(super) fn index(self, connection: &Connection) -> rusqlite::Result<()> {
         for ((key, seq), written) in self.0 {
-            let Some(row) = row(key, seq) else { continue };
-            match written.message {
-                // Edits and deletions with a newer page may have been stored before their message.
-                Some(message) => index(transaction, row, &message, &references(transaction, key, seq)?)?,
-                None => change(transaction, row, message(transaction, key, seq)?, &written.changes)?,
+            // There is no message if it arrives later with an older page, or if a reaction was deleted.
+            let found = if written.is_some() { written } else { message(connection, key, seq)? };
+            if let Some((row, message)) = row(key, seq).zip(found) {
+                index(connection, row, &message, &references(connection, key, seq)?)?;
             }
         }
         Ok(())
@@ -92,55 +90,14 @@ fn references(connection: &Connection, key: i64, seq: Seq) -> rusqlite::Result<V
     Ok(found.into_iter().filter_map(|event| Event::decode_body(event).ok()).collect())
 }
 
-/// Writes the entry of a new message.
-fn index(transaction: &Transaction<'_>, row: i64, message: &Event, references: &[Event]) -> rusqlite::Result<()> {
+fn index(connection: &Connection, row: i64, message: &Event, references: &[Event]) -> rusqlite::Result<()> {
     match text_of(message, references) {
-        Some(text) => transaction
+        Some(text) => connection
             .prepare_cached("INSERT OR REPLACE INTO texts (rowid, text, message_id) VALUES (?1, ?2, ?3)")?
             .execute(params![row, tokens(&text), int(message.message_id.0)]),
-        None => transaction.prepare_cached("DELETE FROM texts WHERE rowid = ?1")?.execute([row]),
+        None => connection.prepare_cached("DELETE FROM texts WHERE rowid = ?1")?.execute([row]),
     }
-    .map(|_| ())
-}
-
-/// Updates the entry of an older message, if it still has one. The stored events have no gaps, so
-/// `changes` are the newest ones.
-fn change(transaction: &Transaction<'_>, row: i64, of: Option<Event>, changes: &[Event]) -> rusqlite::Result<()> {
-    // There is no message if it arrives later with an older page, or if the change refers to a
-    // reaction.
-    let item = of.and_then(|message| shown(AccountId(0), &message, changes));
-    match item.map(|item| (item.edited, item.searchable())) {
-        Some((true, Some(text))) => {
-            transaction
-                .prepare_cached("UPDATE texts SET text = ?2 WHERE rowid = ?1")?
-                .execute(params![row, tokens(&text)])?;
-        }
-        Some((_, None)) => {
-            transaction.prepare_cached("DELETE FROM texts WHERE rowid = ?1")?.execute([row])?;
-        }
-        _ => {}
-    }
-    Ok(())
-}
-
-pub(super) fn remove(transaction: &Transaction<'_>, key: i64, seq: Seq) -> rusqlite::Result<()> {
-    transaction.prepare_cached("DELETE FROM texts WHERE rowid = ?1")?.execute([row(key, seq)]).map(|_| ())
-}
-
-pub(super) fn remove_range(transaction: &Transaction<'_>, key: i64, from: Seq, to: Seq) -> rusqlite::Result<()> {
-    let rows = [row(key, from), row(key, to.min(Seq((1 << SEQ_BITS) - 1)))];
-    transaction.execute("DELETE FROM texts WHERE rowid BETWEEN ?1 AND ?2", rows).map(|_| ())
-}
-
-/// Writes the entry of a stored message from the events that the store has now.
-pub(super) fn index_again(transaction: &Transaction<'_>, key: i64, seq: Seq) -> rusqlite::Result<()> {
-    let Some((row, message)) = row(key, seq).zip(message(transaction, key, seq)?) else { return Ok(()) };
-    index(transaction, row, &message, &references(transaction, key, seq)?)
-}
-
-pub(super) fn forget(transaction: &Transaction<'_>, key: i64) -> rusqlite::Result<()> {
-    let (from, to) = (key << SEQ_BITS, (key + 1) << SEQ_BITS);
-    transaction.execute("DELETE FROM texts WHERE rowid >= ?1 AND rowid < ?2", [from, to]).map(|_| ())
+    .map(drop)
 }
 
 /// Indexes the next messages that were stored before the index. Returns whether any may be left.
@@ -163,12 +120,13 @@ fn catch_up(connection: &mut Connection) -> rusqlite::Result<bool> {
         Some((last, _)) => transaction.execute("UPDATE unindexed SET conversation = ?1, seq = ?2", *last)?,
         None => transaction.execute("DELETE FROM unindexed", [])?,
     };
+    let mut touched = Touched::default();
     for ([key, _], event) in events {
-        let message = Event::decode_body(event).ok().filter(|event| event.kind == EventKind::Message);
-        if let Some((row, message)) = message.and_then(|message| Some((row(key, message.seq)?, message))) {
-            index(&transaction, row, &message, &references(&transaction, key, message.seq)?)?;
+        if let Some(message) = Event::decode_body(event).ok().filter(|event| event.kind == EventKind::Message) {
+            touched.event(key, message);
         }
     }
+    touched.index(&transaction)?;
     transaction.commit().map(|()| true)
 }
 
@@ -179,11 +137,7 @@ fn expression(query: &Query) -> String {
 }
 
 fn search(connection: &Connection, wanted: &Wanted, query: &Query) -> rusqlite::Result<Vec<Entry>> {
-    let key = |id: ConversationId| -> rusqlite::Result<Option<i64>> {
-        let mut find = connection.prepare_cached("SELECT conversation FROM conversations WHERE id = ?1")?;
-        find.query_row([id.0], |row| row.get(0)).optional()
-    };
-    let (from, to) = match wanted.conversation.map(key).transpose()? {
+    let (from, to) = match wanted.conversation.map(|id| conversation_number(connection, id)).transpose()? {
         None => (0, i64::MAX),
         Some(None) => return Ok(Vec::new()),
         Some(Some(key)) => (key << SEQ_BITS, (key + 1) << SEQ_BITS),
@@ -204,7 +158,7 @@ fn search(connection: &Connection, wanted: &Wanted, query: &Query) -> rusqlite::
             && let Some(text) = text_of(&message, &references(connection, key, seq)?)
             && let Some(excerpt) = excerpt(&text, query)
         {
-            entries.push(Entry { conversation: ConversationId(sixteen(row, 0)?), seq, excerpt });
+            entries.push(Entry { conversation: ConversationId(row.get(0)?), seq, excerpt });
         }
     }
     Ok(entries)

@@ -1,7 +1,7 @@
 //! Conversion of values between Rust and SQLite.
 
 use bytes::Bytes;
-use rusqlite::Row;
+use rusqlite::{Connection, Params, Row};
 
 use crate::{DeviceFailure, Error, Obstacle};
 
@@ -24,29 +24,24 @@ pub(super) fn int(value: u64) -> i64 {
     value.cast_signed()
 }
 
+/// Converts an end of a range, which may be `u64::MAX`.
+pub(super) fn bound(value: u64) -> i64 {
+    i64::try_from(value).unwrap_or(i64::MAX)
+}
+
 pub(super) fn uint(row: &Row<'_>, column: usize) -> rusqlite::Result<u64> {
     row.get::<_, i64>(column).map(i64::cast_unsigned)
-}
-
-pub(super) fn small(row: &Row<'_>, column: usize) -> rusqlite::Result<u32> {
-    row.get(column)
-}
-
-pub(super) fn sixteen(row: &Row<'_>, column: usize) -> rusqlite::Result<[u8; 16]> {
-    row.get(column)
 }
 
 pub(super) fn blob(row: &Row<'_>, column: usize) -> rusqlite::Result<Bytes> {
     row.get::<_, Vec<u8>>(column).map(Bytes::from)
 }
 
-/// Encodes several numbers for one column, eight bytes each.
-pub(super) fn numbers_blob(numbers: impl Iterator<Item = u64>) -> Vec<u8> {
-    numbers.flat_map(u64::to_be_bytes).collect()
-}
-
-/// Decodes a column that [`numbers_blob`] has encoded.
-pub(super) fn numbers(row: &Row<'_>, column: usize) -> rusqlite::Result<Vec<u64>> {
-    let bytes: Vec<u8> = row.get(column)?;
-    Ok(bytes.chunks_exact(8).filter_map(|chunk| chunk.try_into().ok().map(u64::from_be_bytes)).collect())
+pub(super) fn select<T>(
+    connection: &Connection,
+    sql: &str,
+    values: impl Params,
+    read: impl FnMut(&Row<'_>) -> rusqlite::Result<T>,
+) -> Result<Vec<T>, Error> {
+    connection.prepare_cached(sql).and_then(|mut all| all.query_map(values, read)?.collect()).map_err(failed)
 }

@@ -33,7 +33,7 @@ pub(crate) struct Host {
     pub(crate) disk: Disk,
     /// Whether each write was durable.
     pub(crate) writes: Vec<bool>,
-    is_disk_full: bool,
+    pub(crate) is_disk_full: bool,
     /// True if HTTP requests get no answer, and no time passes.
     stops_at_request: bool,
     answers: BTreeMap<u64, Value>,

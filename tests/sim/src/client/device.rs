@@ -117,7 +117,7 @@ impl Device {
         }
         self.notify_core(Event::Woke, context);
         // A copy without queued posts has nothing to repeat.
-        if context.copies_stores && context.rng.chance(200) && !self.handset.disk.written.outbox.is_empty() {
+        if context.copies_stores && context.rng.chance(200) && !self.handset.disk.written.outbox().is_empty() {
             self.copies.truncate(COPIES - 1);
             self.copies.push_front(self.handset.disk.written.clone());
         }
@@ -144,17 +144,16 @@ impl Device {
         let at = usize::try_from(context.rng.below(self.copies.len() as u64)).unwrap_or(0);
         let Some(mut rows) = self.copies.get(at).cloned() else { return false };
         if context.bug == Some(Bug::TornCopy) {
-            rows.conversations.clone_from(&self.handset.disk.written.conversations);
-            rows.events.clone_from(&self.handset.disk.written.events);
+            rows.tear(&self.handset.disk.written);
         }
         if context.rng.chance(500) {
-            rows.writer = writer(self.id, context.name());
+            rows.apply(&Change::Writer(writer(self.id, context.name())));
         }
         self.handset.disk.replace(rows);
         self.was_restored = true;
         self.sent.clear();
         // The copy may still contain posts that were cancelled later.
-        for row in self.handset.disk.written.outbox.values() {
+        for row in self.handset.disk.written.outbox() {
             self.cancelled_posts.remove(&digest(&row.item.draft.body));
         }
         self.start_again(true, context);
@@ -208,7 +207,7 @@ impl Device {
 
     /// Returns whether a stored post of the group has no outcome that the device could know.
     fn is_unposted(&self, local: outbox::LocalId) -> bool {
-        let row = self.handset.disk.written.outbox.get(&local).filter(|row| Some(row.conversation) == self.group);
+        let row = self.handset.disk.written.post(local).filter(|row| Some(row.conversation) == self.group);
         row.filter(|row| row.item.void.is_none() && row.refused.is_none()).is_some_and(|row| {
             let is_posted =
                 row.item.number.is_some_and(|number| self.acknowledged.contains(&(row.item.writer, number)));

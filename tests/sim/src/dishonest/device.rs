@@ -13,7 +13,8 @@ use rove_client_core::encryption::{KeysCommand, Rules};
 use rove_client_core::feed::timeline::End;
 use rove_client_core::files::TransferAnswer;
 use rove_client_core::messages::timeline::TimelineItem;
-use rove_client_core::storage::store::Change;
+use rove_client_core::storage::fact::Fact;
+use rove_client_core::storage::store::{AccountRow, Change};
 use rove_core::command::Actor;
 use rove_mls::OpenMls;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, NodeId, WriterId};
@@ -60,7 +61,8 @@ pub(super) fn poll<F: Future>(future: Pin<&mut F>) -> Option<F::Output> {
 /// Returns whether a store with a planted bug leaves out a change.
 fn is_skipped(change: &Change, bug: Option<Bug>) -> bool {
     match (change, bug) {
-        (Change::Erase { .. }, Some(Bug::TextsKept)) | (Change::Decisions(_), Some(Bug::RemovalsForgotten)) => true,
+        (Change::Erase { .. }, Some(Bug::TextsKept))
+        | (Change::Fact(Fact::RemovedDevices(_)), Some(Bug::RemovalsForgotten)) => true,
         (Change::Event { encoded, .. }, Some(Bug::NoticesDropped)) => {
             message::Event::decode_body(encoded.clone()).is_ok_and(|event| event.content_type == ContentType::Notice)
         }
@@ -81,7 +83,8 @@ impl World {
             app: None,
             screen,
         });
-        "access".clone_into(&mut self.devices[at].handset.disk.written.account.access_token);
+        let rows = &mut self.devices[at].handset.disk.written;
+        rows.apply(&Change::Account(Box::new(AccountRow { access_token: "access".to_owned(), ..rows.account() })));
         self.note(at, format_args!("belongs to account {account}"));
         self.start(at)?;
         Ok(at)

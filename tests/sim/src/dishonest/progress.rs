@@ -23,10 +23,7 @@ const BACKOFF_MS: u64 = 260_000;
 
 /// Returns whether a store has a posted text. The rows of keys have the lost messages.
 fn has_text(handset: &Handset, text: &str) -> bool {
-    let rows = &handset.disk.written;
-    let lasts = rows.conversations.values().map(|row| &row.last_event);
-    let mut stored = rows.events.values().map(|(_, event)| event).chain(lasts).chain(rows.keys.values());
-    stored.any(|row| String::from_utf8_lossy(row).contains(text))
+    handset.disk.written.posted().any(|row| String::from_utf8_lossy(&row).contains(text))
 }
 
 impl World {

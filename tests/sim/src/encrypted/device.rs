@@ -97,7 +97,7 @@ impl World {
             Client::with_encryption(options, device.handset.disk.written.load(), mls, rules(device.is_honest(), bug))?;
         // The seed is unused: `handle` draws the random bytes from the world.
         device.handset.start(core, 0);
-        let mut shown: Vec<_> = device.handset.disk.written.conversations.keys().copied().collect();
+        let mut shown = device.handset.disk.written.conversation_ids();
         shown.retain(|_| self.rng.chance(400));
         self.note(format_args!("d{at} starts"));
         // These users write to all members. The simulator `dishonest` asks about new readers.
@@ -168,7 +168,7 @@ impl World {
             match change {
                 Change::Outbox { change: outbox::Change::Put(item), .. } => self.post_stored(at, item)?,
                 Change::Outbox { change: outbox::Change::Refused(local, code), .. } => {
-                    let stored = self.devices[at].handset.disk.written.outbox.get(local).and_then(|row| row.item.tag);
+                    let stored = self.devices[at].handset.disk.written.post(*local).and_then(|row| row.item.tag);
                     let put = changes.iter().find_map(|change| match change {
                         Change::Outbox { change: outbox::Change::Put(item), .. } if item.local == *local => item.tag,
                         _ => None,

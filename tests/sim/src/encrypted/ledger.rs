@@ -153,8 +153,9 @@ impl Ledger {
                 *round = OPEN;
             }
         }
+        let outbox = rows.outbox();
         for (tag, post) in self.posts.iter_mut().filter(|(_, post)| post.device == device) {
-            let row = rows.outbox.values().find(|row| row.item.tag == Some(*tag));
+            let row = outbox.iter().find(|row| row.item.tag == Some(*tag));
             post.is_in_copy |= row.is_some();
             post.is_waiting &= row.is_some();
         }

@@ -2,6 +2,7 @@
 
 use rove_client_core::client::{Command, Conversation};
 use rove_client_core::encryption::KeysCommand;
+use rove_client_core::storage::store::Change;
 use rove_core::conversation::purge_step;
 use rove_core::directory::{DirectoryCommand, DirectoryRead as _};
 use rove_protocol::ids::WriterId;
@@ -92,7 +93,7 @@ impl World {
         }
         if fault == Fault::FalseCopy {
             let mut rows = disk.written.clone();
-            rows.writer = writer;
+            rows.apply(&Change::Writer(writer));
             disk.replace(rows);
         }
         self.start(at)
@@ -182,7 +183,7 @@ impl World {
         self.kill(at)?;
         let Some(mut rows) = self.devices[at].copy.take() else { return Ok(()) };
         if fault == Fault::NoticedCopy {
-            rows.writer = WriterId(self.rng.bytes());
+            rows.apply(&Change::Writer(WriterId(self.rng.bytes())));
         }
         self.ledger.store_restored(at, &rows);
         self.devices[at].handset.disk.replace(rows);

@@ -5,7 +5,7 @@
 //! which `tests/sim/README.md` lists.
 
 use rove_client_core::outbox::{self, Item, LocalId};
-use rove_client_core::storage::store::{Change, OutboxRow, RESTORE};
+use rove_client_core::storage::store::{Change, OutboxRow};
 use rove_core::conversation::read;
 use rove_core::directory::DirectoryRead as _;
 use rove_protocol::ids::{ConversationId, PostTag, Seq};
@@ -58,11 +58,9 @@ impl World {
     /// message that it changes is gone.
     pub(super) fn post_cancelled(&mut self, at: usize, local: LocalId, changes: &[Change]) {
         let rows = &self.devices[at].handset.disk.written;
-        if let Some(OutboxRow { conversation, item, .. }) = rows.outbox.get(&local)
+        if let Some(OutboxRow { conversation, item, .. }) = rows.post(local)
             && item.draft.kind.adds_text()
-            && rows
-                .event(*conversation, item.draft.refers_to)
-                .is_some_and(|one| one.content_type == ContentType::Erased)
+            && rows.event(conversation, item.draft.refers_to).is_some_and(|one| one.content_type == ContentType::Erased)
             && let Some(post) = item.tag.and_then(|tag| self.ledger.posts.get_mut(&tag))
         {
             post.is_waiting = false;
@@ -99,7 +97,7 @@ impl World {
             let (rows, is_complete) =
                 (&self.devices[at].handset.disk.written, is_calm && self.devices[at].is_running());
             // A store that does not know of a restore has other logs.
-            if !is_complete && rows.inbox.get(&RESTORE).map_or(0, |time| time.0) != restored_ms {
+            if !is_complete && rows.restored_ms() != restored_ms {
                 continue;
             }
             for (id, log) in &self.ledger.logs {

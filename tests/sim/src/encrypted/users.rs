@@ -266,7 +266,7 @@ impl World {
         let disk = &handset.disk;
         // An app reads after the writes, so it never sees events that the core has already removed.
         let epoch = self.devices[at].conversation(id, |conv| conv.row.held.epoch);
-        let is_current = disk.written.conversations.get(&id).map(|row| row.held.epoch) == epoch;
+        let is_current = disk.written.conversation(id).map(|row| row.held.epoch) == epoch;
         let events = (1..=disk.written.cursor(id).0).filter_map(|seq| disk.written.event(id, Seq(seq)));
         let messages: Vec<_> = events
             .filter(|event| is_current && event.kind == EventKind::Message && event.content_type == ContentType::Text)

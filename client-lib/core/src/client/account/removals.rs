@@ -11,6 +11,7 @@ use crate::client::io::{AccountEvent, Io, Output};
 use crate::client::{Answer, CallId};
 use crate::error::Error;
 use crate::storage::decisions::{CheckedDevices, KnownDevices};
+use crate::storage::fact::Fact;
 use crate::types::DeviceDetails;
 
 /// A day: a script that connects every minute rarely pays for the request.
@@ -30,24 +31,30 @@ pub(super) enum Removal {
 impl Removal {
     pub(super) fn remember(&self, io: &mut Io, known: &KnownDevices, own: DeviceId) {
         match self {
-            Self::Device(device) => io.decisions.remove(*device, known),
-            Self::Others(_) => known.ids().filter(|id| *id != own).for_each(|id| io.decisions.remove(id, known)),
+            Self::Device(device) => io.decisions.devices.remove(*device, known),
+            Self::Others(_) => {
+                known.ids().filter(|id| *id != own).for_each(|id| io.decisions.devices.remove(id, known));
+            }
         }
         store(io);
     }
 }
 
+fn write_devices(io: &mut Io) {
+    io.write_fact(Fact::RemovedDevices(io.decisions.devices.clone()));
+}
+
 fn store(io: &mut Io) {
-    io.write_decisions();
+    write_devices(io);
     io.emit(Output::Account(AccountEvent::RemovedDevicesChanged));
 }
 
 /// Takes a list of the server, and returns the removed devices in it.
 pub(super) fn review(io: &mut Io, listed: &[DeviceDetails], own: DeviceId) -> Vec<DeviceId> {
-    if io.decisions.note_reused_ids(listed) {
+    if io.decisions.devices.note_reused_ids(listed) {
         store(io);
     }
-    io.decisions.returned(listed, own)
+    io.decisions.devices.returned(listed, own)
 }
 
 /// The next step of a check of devices.
@@ -74,7 +81,7 @@ impl DeviceCheck {
     }
 
     pub(super) fn request(&mut self, io: &mut Io) {
-        if io.decisions.has_removed_devices() {
+        if io.decisions.devices.has_removed_devices() {
             self.due_ms = Some(0);
             io.wake_at(io.now_ms());
         }
@@ -90,7 +97,7 @@ impl DeviceCheck {
         let is_recent = |last: CheckedDevices| {
             last.restored_ms == io.restored_ms && last.wall_ms.abs_diff(io.wall_ms()) < CHECK_EVERY_MS
         };
-        if !io.decisions.checked.is_some_and(is_recent) {
+        if !io.decisions.devices.checked.is_some_and(is_recent) {
             self.request(io);
         }
     }
@@ -105,8 +112,8 @@ impl DeviceCheck {
         self.due_ms = None;
         self.running = Some(CheckedDevices { wall_ms: io.wall_ms(), restored_ms: io.restored_ms });
         // If the process ends before the check, the next one begins it again.
-        if io.decisions.checked.take().is_some() {
-            io.write_decisions();
+        if io.decisions.devices.checked.take().is_some() {
+            write_devices(io);
         }
         true
     }
@@ -121,8 +128,8 @@ impl DeviceCheck {
                     return CheckStep::Revoke(device);
                 }
                 self.failures = 0;
-                io.decisions.checked = self.running;
-                io.write_decisions();
+                io.decisions.devices.checked = self.running;
+                write_devices(io);
             }
             Err(error) if error.is_signed_out() || matches!(error, Error::Closed(_)) => {}
             Err(_) => {

@@ -23,7 +23,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rove_protocol::ids::ConversationId;
-use rove_protocol::wire::Wire as _;
 
 use super::{Io, Output, StoreEvent};
 use crate::client::{Action, Answer, CallId};
@@ -31,6 +30,7 @@ use crate::error::Error;
 use crate::messages::timeline::{ItemId, LocalId};
 use crate::outbox;
 use crate::small;
+use crate::storage::fact::Fact;
 use crate::storage::store::{AccountRow, Change, ConversationRow};
 
 /// Limit of event bytes that wait for the disk: some seconds of a slow disk. Above it, streams are
@@ -104,6 +104,7 @@ impl Writes {
 fn wait_ms(change: &Change) -> u64 {
     match change {
         Change::Inbox(..) => CURSORS_WAIT_MS,
+        Change::Fact(fact) if !fact.is_durable() => CURSORS_WAIT_MS,
         Change::Event { .. } | Change::Expires { .. } | Change::Outbox { change: outbox::Change::Remove(_), .. } => {
             EVENTS_WAIT_MS
         }
@@ -137,9 +138,10 @@ impl Io {
         self.writes.pending.push(change);
     }
 
-    pub(crate) fn write_decisions(&mut self) {
-        self.writes.pending.retain(|change| !matches!(change, Change::Decisions(_)));
-        self.write(Change::Decisions(self.decisions.to_bytes()));
+    /// Writes a fact, in place of a value of it that still waits.
+    pub(crate) fn write_fact(&mut self, fact: Fact) {
+        self.writes.pending.retain(|change| !matches!(change, Change::Fact(old) if old.key() == fact.key()));
+        self.write(Change::Fact(fact));
     }
 
     pub(crate) fn write_account(&mut self, row: AccountRow) {

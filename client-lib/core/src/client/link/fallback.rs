@@ -18,7 +18,7 @@ use crate::client::io::Io;
 use crate::client::{Action, ConnectionId};
 use crate::connection::carriers::{Carriers, HEAD_START_MS};
 use crate::connection::heartbeat::TRY_OTHERS_MS;
-use crate::storage::store::Change;
+use crate::storage::fact::Fact;
 use crate::types::{Carrier, ConnectionState};
 
 /// The head start from the handshake to `Welcome`. A busy server is more likely than a network that
@@ -68,7 +68,7 @@ impl Connections {
 
     pub(super) fn remember_udp(&mut self, io: &mut Io, is_blocked: bool) {
         if let Some(networks) = self.udp.set_blocked(is_blocked) {
-            io.write(Change::NetworksWithoutUdp(networks));
+            io.write_fact(Fact::NetworksWithoutUdp(networks));
         }
     }
 }
@@ -159,7 +159,7 @@ impl Link {
                 && !self.is_browser
                 && let Some(networks) = self.connections.udp.suspect()
             {
-                io.write(Change::NetworksWithoutUdp(networks));
+                io.write_fact(Fact::NetworksWithoutUdp(networks));
             }
         }
     }

@@ -18,7 +18,8 @@ use crate::client::{Action, Answer, CallId, ConnectionId, Early, TraceEvent};
 use crate::connection::nodes::Attempt;
 use crate::connection::pins::{PinChange, pins_of};
 use crate::error::Outage;
-use crate::storage::store::{AccountRow, Change};
+use crate::storage::fact::Fact;
+use crate::storage::store::AccountRow;
 use crate::types::{Carrier, ConnectionState};
 
 /// The lowest minor version of a server that the client works with: that of release 0.1.2. Older
@@ -179,7 +180,7 @@ impl Link {
         let connected = TraceEvent::Connected { node: current.node.clone(), carrier, took_ms, early, from };
         let others = welcome.alternatives.iter().map(|alternative| alternative.address.clone());
         if let Some(nodes) = self.connections.nodes.welcomed(&current.node, others) {
-            io.write(Change::Nodes(nodes));
+            io.write_fact(Fact::Nodes(nodes));
         }
         match carrier {
             Carrier::Quic => self.connections.remember_udp(io, false),
@@ -204,7 +205,7 @@ impl Link {
         let node = self.connections.get_mut(id)?.node.clone();
         let others = welcome.alternatives.iter().map(|alternative| alternative.address.clone());
         if let Some(nodes) = self.connections.nodes.add_reported(others) {
-            io.write(Change::Nodes(nodes));
+            io.write_fact(Fact::Nodes(nodes));
         }
         self.avoid(io, &node);
         self.refused(io, id, ErrorCode::Unsupported);
@@ -225,7 +226,7 @@ impl Link {
     pub(crate) fn hear_pins(&mut self, io: &mut Io, address: &str, pins: &Pins) {
         let change = io.decisions.pins.hear(address, pins);
         if change != PinChange::None {
-            io.write_decisions();
+            io.write_fact(Fact::Pins(io.decisions.pins.clone()));
             io.act(Action::Trust { address: io.decisions.pins.applied_to(address) });
         }
         if let Some(current) = &self.connections.current

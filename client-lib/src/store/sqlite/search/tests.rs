@@ -3,16 +3,17 @@
 use proptest::prelude::*;
 use rove_client_core::messages::erasure::Erasure;
 use rove_client_core::messages::search::Part;
+use rove_client_core::storage::map::{Query as Read, Rows};
 use rove_client_core::storage::store::{AppInfo, Change, NameRow};
 use rove_client_core::types::AccountInfo;
 use rove_protocol::extension::Extensions;
 use rove_protocol::file::{Attachments, FileInfo, FileKey, FileRef};
-use rove_protocol::ids::{DeviceId, MessageId, PostNo, WriterId};
+use rove_protocol::ids::{AccountId, DeviceId, MessageId, PostNo, WriterId};
 use rove_protocol::message::AvatarId;
 use rove_protocol::registry::ContentType;
 
 use super::*;
-use crate::store::{BACK_TO_14, Extent};
+use crate::store::Extent;
 
 fn id(room: u8) -> ConversationId {
     ConversationId([room; 16])
@@ -45,6 +46,32 @@ fn store() -> (tempfile::TempDir, SqliteStore) {
     (folder, store)
 }
 
+/// Returns a folder with the store of a release, in which these events replace all others.
+fn released(fixture: &str, events: &[Change]) -> tempfile::TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("a.db");
+    let fixture = format!("{}/../tests/fixtures/{fixture}/client/alice.db", env!("CARGO_MANIFEST_DIR"));
+    std::fs::write(&path, std::fs::read(fixture).unwrap()).unwrap();
+    let connection = Connection::open(path).unwrap();
+    connection.execute_batch("BEGIN; DELETE FROM events").unwrap();
+    for change in events {
+        let Change::Event { conversation, seq, refers_to, encoded } = change else { panic!("{change:?}") };
+        connection.execute("INSERT OR IGNORE INTO conversations (id) VALUES (?1)", [conversation.0]).unwrap();
+        let insert = "INSERT INTO events SELECT conversation, ?2, ?3, ?4 FROM conversations WHERE id = ?1";
+        connection.execute(insert, (conversation.0, int(seq.0), int(refers_to.0), &encoded[..])).unwrap();
+    }
+    connection.execute_batch("COMMIT").unwrap();
+    folder
+}
+
+const VERSION_3: &str = "2026-12";
+const VERSION_13: &str = "5a9476a/cluster";
+
+fn read(store: &SqliteStore, room: u8, query: Read) -> Vec<(Seq, Bytes)> {
+    let Rows::Events(events) = store.read(id(room), query).unwrap() else { panic!("no events") };
+    events
+}
+
 fn find(store: &SqliteStore, wanted: &Wanted) -> Vec<(u8, u64)> {
     let found = store.search(wanted).unwrap();
     found.into_iter().map(|entry| (entry.conversation.0[0], entry.seq.0)).collect()
@@ -59,14 +86,14 @@ fn the_work_for_a_new_message_does_not_grow_with_its_conversation() {
         store.write(&history).unwrap();
         let counters = || {
             let inner = store.inner().unwrap();
-            [REFERENCES, super::super::timeline::REFERRING].map(|sql| {
+            [REFERENCES, &super::super::map::referring("ASC")].map(|sql| {
                 inner.connection.prepare_cached(sql).unwrap().reset_status(rusqlite::StatementStatus::VmStep)
             })
         };
         counters();
         let last = first + 2 * messages;
         store.write(&pair(last)).unwrap();
-        assert_eq!(store.referring(id(1), Seq(last), Seq(last)).unwrap().len(), 1);
+        assert_eq!(read(&store, 1, Read::Referring(Seq(last), Seq(last))).len(), 1);
         counters()
     };
     let (short, long) = (steps(1, 5), steps(101, 500));
@@ -116,7 +143,7 @@ fn removed_events_leave_the_index_with_their_edits_and_expiries() {
 }
 
 fn bodies(store: &SqliteStore, room: u8) -> Vec<Bytes> {
-    let events = store.events_after(id(room), Seq(0), 10).unwrap();
+    let events = read(store, room, Read::After(Seq(0), 10));
     events.into_iter().map(|(_, event)| Event::decode_body(event).unwrap().body).collect()
 }
 
@@ -147,55 +174,23 @@ fn the_texts_of_an_erased_account_leave_the_log_and_the_index() {
 
 #[test]
 fn messages_of_a_store_from_before_the_index_are_found() {
-    let (folder, store) = store();
-    store.write(&[event(1, 1, EventKind::Message, 0, "old")]).unwrap();
-    store.inner().unwrap().connection.execute_batch(BACK_TO_14).unwrap();
-    store
-        .inner()
-        .unwrap()
-        .connection
-        .execute_batch(
-            "DROP TABLE texts; ALTER TABLE conversations DROP COLUMN draft;
-             ALTER TABLE conversations DROP COLUMN read_sent;
-             ALTER TABLE conversations DROP COLUMN known_seq;
-             ALTER TABLE conversations DROP COLUMN standing;
-             ALTER TABLE conversations DROP COLUMN standing_by;
-             ALTER TABLE conversations DROP COLUMN mentioned_by;
-             ALTER TABLE conversations DROP COLUMN flags;
-             ALTER TABLE conversations DROP COLUMN settings;
-             ALTER TABLE conversations DROP COLUMN asking;
-             ALTER TABLE outbox DROP COLUMN forwarded;
-             ALTER TABLE outbox DROP COLUMN extensions;
-             ALTER TABLE conversations DROP COLUMN threads; DROP TABLE expiring;
-             ALTER TABLE conversations DROP COLUMN known_id; DROP TABLE networks_without_udp;
-             ALTER TABLE names DROP COLUMN avatar;
-             PRAGMA user_version = 4",
-        )
-        .unwrap();
-    drop(store);
+    let folder = released(VERSION_3, &[event(1, 1, EventKind::Message, 0, "old")]);
     let (store, _) = SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16]), Extent::Whole).unwrap();
     assert_eq!(find(&store, &Wanted::new("old")), [(1, 1)]);
 }
 
 #[test]
 fn replies_and_expiries_of_an_older_store_are_indexed() {
-    let (folder, store) = store();
     let mut reply = event(1, 3, EventKind::Message, 2, "old");
     if let Change::Event { encoded, .. } = &mut reply {
         let extensions = Extensions::default().with_thread(Some(Seq(1))).with_expiry(Some(5));
         *encoded = Event { extensions, ..Event::decode_body(encoded.clone()).unwrap() }.encode_body().into();
     }
-    store.write(&[reply]).unwrap();
-    let downgrade = "ALTER TABLE outbox DROP COLUMN extensions; ALTER TABLE conversations DROP COLUMN threads;
-                     DROP TABLE expiring; DROP TABLE networks_without_udp;
-                     ALTER TABLE names DROP COLUMN avatar;
-                     PRAGMA user_version = 10";
-    store.inner().unwrap().connection.execute_batch(&[BACK_TO_14, downgrade].concat()).unwrap();
-    drop(store);
+    let folder = released(VERSION_3, &[reply]);
     let (store, loaded) =
         SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16]), Extent::Whole).unwrap();
     assert_eq!(loaded.expiring, [(5_000, id(1), Seq(3))].into());
-    assert_eq!(store.referring(id(1), Seq(1), Seq(1)).unwrap().len(), 1);
+    assert_eq!(read(&store, 1, Read::Referring(Seq(1), Seq(1))).len(), 1);
 }
 
 /// Returns an event whose text is the caption of a file.
@@ -225,20 +220,15 @@ fn files_are_found_by_caption_and_name_until_their_key_is_erased() {
 }
 
 #[test]
-fn a_store_of_version_12_gets_avatars_and_finds_its_files() {
-    let (folder, store) = store();
+fn a_store_of_version_3_gets_avatars_and_finds_its_files() {
+    let folder = released(VERSION_3, &[with_file(event(1, 1, EventKind::Message, 0, ""))]);
     let open = || SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16]), Extent::Whole).unwrap();
-    store.write(&[with_file(event(1, 1, EventKind::Message, 0, ""))]).unwrap();
-    let downgrade = "DELETE FROM texts; ALTER TABLE names DROP COLUMN avatar;
-                     PRAGMA user_version = 12";
-    store.inner().unwrap().connection.execute_batch(&[BACK_TO_14, downgrade].concat()).unwrap();
-    drop(store);
     let (store, _) = open();
     assert_eq!(find(&store, &Wanted::new("lease")), [(1, 1)]);
     let avatar = Some(AvatarId([7; 8]));
     let bob = AccountInfo { account: AccountId(2), handle: "bob".into(), name: String::new(), avatar };
     let bob = NameRow { info: bob, app: AppInfo { is_bot: true, user_id: Some("rider-7".into()) } };
-    store.write(&[Change::Name(bob.clone())]).unwrap();
+    store.write(&[Change::ForgetNames, Change::Name(bob.clone())]).unwrap();
     drop(store);
     assert_eq!(open().1.names, [bob]);
     open().0.write(&[Change::ForgetNames]).unwrap();
@@ -290,21 +280,13 @@ fn the_cases_of_all_back_ends_are_found() {
 
 #[test]
 fn the_index_of_version_13_is_built_again_by_the_first_search() {
-    let (folder, store) = store();
+    let message = |room, seq| event(room, seq, EventKind::Message, 0, "明日の会議");
+    let events = (1..=u64::from(BATCH) + 3).map(|seq| message(1, seq)).chain((1..=3).map(|seq| message(2, seq)));
+    let folder = released(VERSION_13, &events.collect::<Vec<_>>());
     let open = || SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16]), Extent::Whole).unwrap().0;
     let entries = |store: &SqliteStore| -> u32 {
         store.inner().unwrap().connection.query_row("SELECT count(*) FROM texts", [], |row| row.get(0)).unwrap()
     };
-    let message = |room, seq| event(room, seq, EventKind::Message, 0, "明日の会議");
-    store.write(&(1..=u64::from(BATCH) + 3).map(|seq| message(1, seq)).collect::<Vec<_>>()).unwrap();
-    store.write(&[message(2, 1), message(2, 2), message(2, 3)]).unwrap();
-    let downgrade = "DROP TABLE unindexed; DROP TABLE texts;
-                     PRAGMA user_version = 13;
-        CREATE VIRTUAL TABLE texts USING fts5(
-            text, message_id UNINDEXED, tokenize = 'unicode61 remove_diacritics 2');
-        INSERT INTO texts (rowid, text, message_id) VALUES ((1 << 40) + 1, '明日の会議', 11)";
-    store.inner().unwrap().connection.execute_batch(&[BACK_TO_14, downgrade].concat()).unwrap();
-    drop(store);
     let store = open();
     assert_eq!(entries(&store), 0);
     // The app ends after one batch, and messages change before the rest is indexed.

@@ -1,215 +1,110 @@
-//! The rows of the core in an ordered map of bytes, so that TypeScript knows no schema.
+//! The core's store in an ordered map of bytes, so that TypeScript knows no schema.
 //!
-//! A key is the number of its [`Table`], then ids in big-endian order. A value is in the encoding
-//! of the protocol. One write of the core is one transaction.
-//!
-//! An event that refers to another one is stored twice: under its own seq, and under that of its
-//! target. So one scan finds all edits and reactions of a page.
+//! One write of the core is one transaction.
 
-mod load;
 pub(crate) mod log_outs;
-mod read;
-mod rows;
+mod map;
 mod search;
 #[cfg(test)]
 mod tests;
-mod write;
 
 use bytes::Bytes;
+use rove_client_core::client::{Query, Rows};
 use rove_client_core::error::Error;
-use rove_protocol::ids::ConversationId;
+use rove_client_core::storage::fact::Fact;
+use rove_client_core::storage::key::Key;
+use rove_client_core::storage::map::{Order, damaged};
+use rove_client_core::storage::released;
+use rove_client_core::storage::store::{Change, Loaded};
+use rove_protocol::ids::{ConversationId, Seq, WriterId};
+use rove_protocol::wire::Wire as _;
 
-use crate::io::{FailedAction, Io};
-use crate::value::{Value, record};
-pub(crate) use load::{has_keys, load};
-pub(crate) use read::{find_own, read};
-pub(crate) use search::search;
-pub(crate) use write::{reset, write};
+use crate::io::Io;
+use map::{Map, table};
+pub(crate) use search::{find_own, search};
 
-/// The version of the keys and the values. A store of a newer version does not open.
-const VERSION: u32 = 1;
-/// The version from the first row of [`Table::Keys`] until the log-out. A library without
-/// encryption would move the cursors past commits. Other stores keep their version, so an app can
-/// still go back to that library.
-const VERSION_WITH_KEYS: u32 = 2;
-/// The rows of one scan: at most about 8 MB of events, and usually 100 kB.
-const PAGE: usize = 512;
+/// The version of the keys and the values. A store of a newer version does not open. Release 0.1.2
+/// has version 1, or 2 if the store has keys for encryption.
+const VERSION: u32 = 3;
+
+// The first bytes of the keys that are not the core's.
+const VERSION_TABLE: u8 = 0;
+/// These rows outlast the emptying of the store, so it is the last table.
+const LOG_OUTS: u8 = 254;
+const RELEASED_NODES: u8 = 3;
+const RELEASED_NETWORKS: u8 = 4;
+const RELEASED_DECISIONS: u8 = 14;
 
 type Result<T> = std::result::Result<T, Error>;
-/// The answer of TypeScript to a scan.
-type Scanned = std::result::Result<Value, FailedAction>;
 
-/// The first byte of a key. The comments name the rest of the key. Never change a number.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Table {
-    Version = 0,
-    /// It has secrets.
-    Account = 1,
-    Writer = 2,
-    Nodes = 3,
-    NetworksWithoutUdp = 4,
-    /// The highest local id. With a counter in the key, no write has to read the old value first.
-    LastLocal = 5,
-    /// Conversation.
-    Conversation = 6,
-    /// Local id.
-    Outbox = 7,
-    /// Local id.
-    Refused = 8,
-    /// Conversation, writer, and the highest post number.
-    LastNumber = 9,
-    /// Partition.
-    Inbox = 10,
-    /// Account.
-    Name = 11,
-    /// Conversation and seq.
-    Expiring = 12,
-    /// The core's name of the row. The values are secrets.
-    Keys = 13,
-    Decisions = 14,
-    /// Conversation and seq. All loaded tables come before this one.
-    Event = 32,
-    /// Conversation, the seq of the target, and the seq of the event.
-    Reference = 33,
-    /// Conversation and first seq.
-    Unavailable = 34,
-    /// The time of the logout. These rows outlast the emptying of the store, so it is the last table.
-    LogOut = 254,
+/// Returns whether the store has keys for encryption. It reads one row.
+pub(crate) async fn has_keys(io: &Io) -> Result<bool> {
+    let keys = table(Key::Encryption(Bytes::new()).to_bytes()[0]);
+    Ok(!Map::new(io).scan_bytes(keys, Order::Ascending, 1).await?.is_empty())
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-struct Key(Vec<u8>);
-
-impl Table {
-    /// The tables whose rows the core keeps in memory.
-    const LOADED: [Self; 14] = [
-        Self::Account,
-        Self::Writer,
-        Self::Nodes,
-        Self::NetworksWithoutUdp,
-        Self::LastLocal,
-        Self::Conversation,
-        Self::Outbox,
-        Self::Refused,
-        Self::LastNumber,
-        Self::Inbox,
-        Self::Name,
-        Self::Expiring,
-        Self::Keys,
-        Self::Decisions,
-    ];
-
-    fn key(self) -> Key {
-        Key(vec![self as u8])
+/// Loads the store, after it has migrated that of an earlier release.
+pub(crate) async fn load(io: &Io) -> Result<Loaded> {
+    let version = Map::new(io).scan_bytes(table(VERSION_TABLE), Order::Ascending, 1).await?;
+    match version.first().map(|(_, value)| u32::from_bytes(value)) {
+        // No log-in has begun in this store.
+        None => return Ok(Loaded::default()),
+        Some(Some(VERSION)) => {}
+        Some(Some(1..VERSION)) => migrate(io).await?,
+        Some(Some(found @ 1..)) => return Err(Error::StoreVersion { found: found.into(), known: VERSION.into() }),
+        Some(_) => return Err(damaged()),
     }
-
-    fn of(self, conversation: ConversationId) -> Key {
-        self.key().bytes(&conversation.0)
-    }
+    Loaded::read(&Map::new(io)).await
 }
 
-impl Key {
-    fn bytes(&self, bytes: &[u8]) -> Self {
-        Self([&self.0, bytes].concat())
-    }
-
-    fn number(&self, number: u64) -> Self {
-        self.bytes(&number.to_be_bytes())
-    }
-
-    fn is_secret(&self) -> bool {
-        self.0.first().is_some_and(|table| [Table::Account as u8, Table::Keys as u8].contains(table))
-    }
-
-    /// Returns the first key after all keys that begin with this one.
-    fn end(&self) -> Self {
-        let mut key = self.0.clone();
-        while key.pop_if(|byte| *byte == u8::MAX).is_some() {}
-        if let Some(last) = key.last_mut() {
-            *last += 1;
+/// Migrates in one transaction. After a failure, the store is still that of its release.
+async fn migrate(io: &Io) -> Result<()> {
+    let mut map = Map::new(io);
+    let mut rows = Vec::new();
+    let mut decisions = Bytes::new();
+    let tables = table(RELEASED_NODES).start..table(RELEASED_DECISIONS).end;
+    for (key, value) in map.scan_bytes(tables, Order::Ascending, usize::MAX).await? {
+        match key[..] {
+            [RELEASED_NODES] => rows.push((Fact::Nodes(Vec::new()).key(), value)),
+            [RELEASED_NETWORKS] => rows.push((Fact::NetworksWithoutUdp(Vec::new()).key(), value)),
+            [RELEASED_DECISIONS] => decisions = value,
+            _ => rows.extend(Key::from_bytes(&key).map(|key| (key, value))),
         }
-        Self(key)
     }
+    let mut old = Loaded::default();
+    old.add(rows)?;
+    for released in [RELEASED_NODES, RELEASED_NETWORKS, RELEASED_DECISIONS] {
+        map.delete_bytes(table(released), false);
+    }
+    released::migrate(&mut map, old, decisions).await?;
+    map.put_bytes(vec![VERSION_TABLE], VERSION.to_bytes(), false);
+    map.commit(true).await
 }
 
-impl From<&Key> for Value {
-    fn from(key: &Key) -> Self {
-        Self::Bytes(key.0.clone().into())
-    }
+pub(crate) async fn read(io: &Io, id: ConversationId, query: Query) -> Result<Rows> {
+    query.read(&Map::new(io), id).await
 }
 
-struct Row {
-    key: Key,
-    value: Bytes,
-}
-
-fn damaged() -> Error {
-    Error::store("a row is damaged")
-}
-
-/// Reads the keys from `from` up to, but not including, `to`, page by page.
-struct Scan<'a> {
-    io: &'a Io,
-    from: Key,
-    to: Key,
-    reverse: bool,
-    /// How many more rows are wanted.
-    left: usize,
-}
-
-impl<'a> Scan<'a> {
-    fn new(io: &'a Io, from: Key, to: Key) -> Self {
-        Self { io, from, to, reverse: false, left: usize::MAX }
-    }
-
-    /// Reads the keys that begin with `prefix`.
-    fn within(io: &'a Io, prefix: &Key) -> Self {
-        Self::new(io, prefix.clone(), prefix.end())
-    }
-
-    fn reversed(self) -> Self {
-        Self { reverse: true, ..self }
-    }
-
-    /// Returns the next rows, or `None` after the last one.
-    async fn page(&mut self) -> Result<Option<Vec<Row>>> {
-        let Some(asked) = self.ask() else { return Ok(None) };
-        self.take(asked.await).map(Some)
-    }
-
-    /// Requests the next rows at once, unless there are none. The answer goes to [`Self::take`].
-    fn ask(&self) -> Option<impl Future<Output = Scanned> + use<>> {
-        let limit = self.left.min(PAGE);
-        if limit == 0 || self.from >= self.to {
-            return None;
+/// Writes changes. After an error, none of them was written. No other write may be under way.
+pub(crate) async fn write(io: &Io, changes: &[Change]) -> Result<()> {
+    let mut map = Map::new(io);
+    for change in changes {
+        if let Change::Erase { conversation, .. } = change {
+            // Deleting a secret makes old values leave the disk soon. No event has this seq.
+            map.delete_bytes(map::to_bytes(&Key::Event(*conversation, Seq(0)).alone()), true);
         }
-        let scan =
-            record! { "type": "scan", "from": &self.from, "to": &self.to, "limit": limit, "reverse": self.reverse };
-        Some(self.io.ask(scan))
+        change.apply(&mut map).await?;
     }
+    map.commit(changes.iter().any(Change::is_durable)).await
+}
 
-    fn take(&mut self, answer: Scanned) -> Result<Vec<Row>> {
-        let limit = self.left.min(PAGE);
-        let answer = answer.map_err(|failed| Error::store(failed.text))?;
-        let mut rows = Vec::new();
-        for row in answer.to::<&[Value]>().ok_or_else(damaged)? {
-            let Some([Value::Bytes(key), Value::Bytes(value)]) = row.to::<&[Value]>() else { return Err(damaged()) };
-            rows.push(Row { key: Key(key.to_vec()), value: value.clone() });
-        }
-        match rows.last().filter(|_| rows.len() == limit) {
-            None => self.left = limit,
-            Some(last) if self.reverse => self.to = last.key.clone(),
-            Some(last) => self.from = last.key.bytes(&[0]),
-        }
-        self.left -= limit;
-        Ok(rows)
+/// Deletes all rows but the pending logouts. With a writer, the store is then ready for a log-in.
+pub(crate) async fn reset(io: &Io, writer: Option<WriterId>) -> Result<()> {
+    let mut map = Map::new(io);
+    map.delete_bytes(vec![VERSION_TABLE]..vec![LOG_OUTS], false);
+    if let Some(writer) = writer {
+        map.put_bytes(vec![VERSION_TABLE], VERSION.to_bytes(), false);
+        Change::Writer(writer).apply(&mut map).await?;
     }
-
-    async fn all(mut self) -> Result<Vec<Row>> {
-        let mut all = Vec::new();
-        while let Some(mut rows) = self.page().await? {
-            all.append(&mut rows);
-        }
-        Ok(all)
-    }
+    map.commit(true).await
 }

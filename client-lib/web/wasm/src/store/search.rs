@@ -3,15 +3,16 @@
 //! There is no index. A browser has few messages, and an index would be one more place from which
 //! texts have to be erased. A search has one page of events and its results in memory.
 
-use rove_client_core::client::{Query, Rows};
 use rove_client_core::messages::search::{self, Found, Wanted, excerpt, shown};
 use rove_client_core::messages::timeline::line;
-use rove_protocol::ids::{AccountId, ConversationId};
-use rove_protocol::message::{Body as _, Event};
+use rove_client_core::storage::key::WHOLE_LOG;
+use rove_client_core::storage::map::{EventPages, Order, references};
+use rove_protocol::ids::{AccountId, ConversationId, PostTag, Seq};
+use rove_protocol::message::Event;
 use rove_protocol::registry::EventKind;
 
-use super::read::{events, read};
-use super::{Result, Scan, Table};
+use super::Result;
+use super::map::Map;
 use crate::io::Io;
 
 /// Returns the messages that match, newest first. `show` prepares a match, or hides it.
@@ -29,9 +30,9 @@ pub(crate) async fn search(
     'conversations: for &conversation in conversations {
         // The messages that an edit makes candidates. Edits come first in this order.
         let mut edited = Vec::new();
-        let mut scan = Scan::within(io, &Table::Event.of(conversation)).reversed();
-        while let Some(rows) = scan.page().await? {
-            for event in &events(rows) {
+        let mut pages = EventPages::new(conversation, WHOLE_LOG, Order::Descending);
+        while let Some(events) = pages.next(&Map::new(io)).await? {
+            for event in &events {
                 if all.get(wanted.limit - 1).is_some_and(|oldest| event.message_id < oldest.item.message_id) {
                     continue 'conversations;
                 }
@@ -66,13 +67,19 @@ async fn verify(
     message: &Event,
     query: &search::Query,
 ) -> Result<Option<Found>> {
-    let mut references = Vec::new();
-    if let Rows::Events(rows) = read(io, conversation, Query::Referring(message.seq, message.seq)).await? {
-        for (_, encoded) in rows {
-            references.extend(Event::decode_body(encoded).ok());
-        }
-    }
+    let references = references(&Map::new(io), conversation, message.seq).await?;
     let Some(item) = shown(me, message, &references) else { return Ok(None) };
     let excerpt = item.searchable().and_then(|text| excerpt(&text, query));
     Ok(excerpt.map(|excerpt| Found { conversation, item, excerpt }))
+}
+
+/// Returns the seq of the stored event that `me` has posted with this tag.
+pub(crate) async fn find_own(io: &Io, me: AccountId, id: ConversationId, tag: PostTag) -> Result<Option<Seq>> {
+    let mut pages = EventPages::new(id, WHOLE_LOG, Order::Descending);
+    while let Some(events) = pages.next(&Map::new(io)).await? {
+        if let Some(own) = events.iter().find(|event| event.author == me && event.extensions.tag() == Some(tag)) {
+            return Ok(Some(own.seq));
+        }
+    }
+    Ok(None)
 }

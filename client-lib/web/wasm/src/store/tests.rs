@@ -1,4 +1,9 @@
+use std::collections::BTreeMap;
+
+use rand_chacha::ChaCha12Rng;
+use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 use rove_client_core::client::{Query, Rows};
+use rove_client_core::clock::StoredClock;
 use rove_client_core::conversation::consent::Standing;
 use rove_client_core::conversation::preference::Flag;
 use rove_client_core::conversation::sync::Held;
@@ -7,12 +12,14 @@ use rove_client_core::messages::search::{Part, Wanted};
 use rove_client_core::messages::timeline::UnavailableRange;
 use rove_client_core::messages::unread::ServerCount;
 use rove_client_core::outbox::{self, Draft, Item, LocalId};
+use rove_client_core::storage::map::PAGE;
 use rove_client_core::storage::store::{AccountRow, AppInfo, Change, ConversationRow, Loaded, NameRow, OutboxRow};
 use rove_client_core::types::AccountInfo;
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, MessageId, PartitionId, PostNo, PostTag, Seq, WriterId};
-use rove_protocol::message::{AvatarId, Event, KnownEvent, Notify, UnreadMention};
+use rove_protocol::message::{AvatarId, Event, Field, KnownEvent, Notify, Settings, UnreadMention};
 use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, NotifyLevel, Role, UnavailableReason};
+use rove_protocol::wire::{Reader, Wire};
 
 use super::*;
 use crate::tests::{Disk, Host, ME, ROOM, event, stored};
@@ -139,9 +146,9 @@ fn rows_load_as_they_were_written() {
     let mut changes = vec![
         Change::Account(Box::new(account.clone())),
         Change::Conversation(Box::new(full_row())),
-        Change::Nodes(vec!["b:1".to_owned(), "a:1".to_owned()]),
-        Change::NetworksWithoutUdp(vec![String::new()]),
-        Change::Decisions("decided".into()),
+        Change::Fact(Fact::Nodes(vec!["b:1".to_owned(), "a:1".to_owned()])),
+        Change::Fact(Fact::NetworksWithoutUdp(vec![String::new()])),
+        Change::Fact(Fact::LoggingOut(true)),
         Change::Inbox(PartitionId(1), MessageId(2)),
         Change::Inbox(PartitionId(1), MessageId(3)),
         Change::Expires { conversation: ROOM, seq: Seq(1), at_ms: 8 },
@@ -153,17 +160,17 @@ fn rows_load_as_they_were_written() {
     host.write(changes);
 
     let loaded = reload(&mut host).unwrap();
+    assert!(loaded.is_logging_out());
     assert_eq!((loaded.account, loaded.writer, loaded.names), (Some(account), WRITER, names));
     assert_eq!(loaded.conversations, [full_row()]);
     assert_eq!((loaded.nodes.join(" "), loaded.networks_without_udp.len()), ("b:1 a:1".to_owned(), 1));
-    assert_eq!(loaded.decisions, "decided");
     assert_eq!(loaded.inbox, [(PartitionId(1), MessageId(3))]);
     assert_eq!(Vec::from_iter(loaded.expiring), [(9, ROOM, Seq(2))]);
     assert_eq!(loaded.unread[&ROOM].count(Seq(0)), 2);
 
-    host.write(vec![Change::ForgetNames, Change::Name(name(1)), Change::Inbox(PartitionId(0), MessageId(7))]);
+    host.write(vec![Change::ForgetNames, Change::Name(name(1)), Change::Fact(Fact::Restore(7))]);
     let loaded = reload(&mut host).unwrap();
-    assert_eq!((loaded.names, loaded.inbox[0]), (vec![name(1)], (PartitionId(0), MessageId(7))));
+    assert_eq!((loaded.names, loaded.restored_ms), (vec![name(1)], 7));
 }
 
 #[test]
@@ -184,10 +191,10 @@ fn the_counters_of_the_outbox_never_go_back() {
 #[test]
 fn a_newer_or_damaged_store_does_not_open() {
     let mut host = new_store();
-    host.disk.insert(Table::Conversation.of(ROOM).0, ("\x01".into(), false));
+    host.disk.insert(Key::Conversation(ROOM).to_bytes(), ("\x01".into(), false));
     assert!(matches!(reload(&mut host), Err(Error::Store(_))));
-    host.disk.insert(Table::Version.key().0, (rows::row![VERSION_WITH_KEYS + 1], false));
-    assert!(matches!(reload(&mut host), Err(Error::StoreVersion { found: 3, known: 2 })));
+    host.disk.insert(vec![VERSION_TABLE], ((VERSION + 1).to_bytes(), false));
+    assert!(matches!(reload(&mut host), Err(Error::StoreVersion { found: 4, known: 3 })));
 }
 
 #[test]
@@ -302,27 +309,27 @@ fn the_cases_of_all_back_ends_are_found() {
 #[test]
 fn a_name_from_before_avatars_is_loaded() {
     let mut host = new_store();
-    let row = rows::row![ME, "alice".to_owned(), String::new()];
-    host.disk.insert(Table::Name.key().number(ME.0).0, (row, false));
+    let row = Bytes::from("\x01\x05alice\x00");
+    host.disk.insert(Key::Name(ME).to_bytes(), (row, false));
     let names = reload(&mut host).unwrap().names;
     assert_eq!((names[0].info.handle.as_str(), names[0].info.avatar), ("alice", None));
 }
 
 #[test]
-fn keys_are_secret_and_close_the_store_to_older_libraries() {
+fn keys_are_secret_and_tell_that_the_store_needs_encryption() {
     let mut host = new_store();
     let has_keys = |host: &mut Host| host.run(async |io| has_keys(io).await).unwrap();
-    let version = |host: &Host| host.disk[&Table::Version.key().0].0.clone();
     let row = |name: &'static str, value: Option<&'static str>| (Bytes::from(name), value.map(Bytes::from));
-    assert_eq!((has_keys(&mut host), version(&host)), (false, rows::row![1_u32]));
+    host.write(vec![Change::Fact(Fact::Restore(1))]);
+    assert!(!has_keys(&mut host));
 
     let rows = vec![row("a", Some("old")), row("ab", Some("stays")), row("c", Some("old"))];
     host.write(vec![Change::Keys { rows, is_durable: false }]);
     host.write(vec![Change::Keys { rows: vec![row("a", None), row("c", Some("new"))], is_durable: true }]);
-    assert_eq!(host.writes[1..], [false, true]);
+    assert_eq!(host.writes[2..], [false, true]);
     assert_eq!(reload(&mut host).unwrap().keys, [("ab".into(), "stays".into()), ("c".into(), "new".into())]);
     assert_eq!(host.disk.values().filter(|(_, is_secret)| *is_secret).count(), 2);
-    assert_eq!((has_keys(&mut host), version(&host)), (true, rows::row![2_u32]));
+    assert!(has_keys(&mut host));
 
     host.run(async |io| reset(io, Some(WRITER)).await).unwrap();
     assert!(!has_keys(&mut host) && !has_text(&host, "stays"));
@@ -356,4 +363,141 @@ fn a_removed_run_leaves_no_reference_range_or_expiry() {
     host.write(vec![Change::Remove { conversation: OTHER, from: Seq(3), to: Seq(u64::MAX) }]);
     assert_eq!(seqs(&mut host, OTHER, Query::After(Seq(0), 9)), [1, 2]);
     assert_eq!(seqs(&mut host, OTHER, Query::Referring(Seq(0), Seq(9))), [2]);
+}
+
+/// Returns the rows of the browser's database in a fixture.
+fn released(fixture: &str) -> Disk {
+    let path = format!("{}/../../../tests/fixtures/{fixture}.json", env!("CARGO_MANIFEST_DIR"));
+    let byte = |pair: &[u8]| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap();
+    let dump = std::fs::read_to_string(path).unwrap();
+    let row = |text: &str| {
+        let strings: Vec<&str> = text.split('"').collect();
+        let [key, value] = [strings[1], strings[5]].map(|hex| hex.as_bytes().chunks(2).map(byte).collect::<Vec<_>>());
+        (key, (value.into(), text.contains("sealed")))
+    };
+    dump.split("\"key\":").skip(1).map(row).collect()
+}
+
+/// Returns the value that release 0.1.2 has for a row of the migrated store.
+fn in_released_form(key: &[u8], loaded: &Loaded, disk: &Disk) -> Option<Bytes> {
+    let fact = |number| disk.get(&Key::Fact(number).to_bytes()).map(|(value, _)| value.clone());
+    let cursor = |partition: u16, value: u64| Some([partition.to_bytes(), value.to_bytes()].concat().into());
+    let StoredClock { confirmed_ms, boot, uptime_ms } = loaded.clock;
+    match (key, Key::from_bytes(key)) {
+        ([RELEASED_NODES], _) => fact(1),
+        ([RELEASED_NETWORKS], _) => fact(2),
+        ([RELEASED_DECISIONS], _) => Some((7..=10).filter_map(fact).collect::<Vec<_>>().concat().into()),
+        (_, Some(Key::Inbox(PartitionId(0)))) => cursor(0, loaded.restored_ms),
+        (_, Some(Key::Inbox(PartitionId(0xffff)))) => cursor(0xffff, loaded.awaits_list.into()),
+        (_, Some(Key::Inbox(PartitionId(0xfffe)))) => cursor(0xfffe, loaded.has_fixed_names.into()),
+        (_, Some(Key::Inbox(PartitionId(0xfff7)))) => cursor(0xfff7, confirmed_ms),
+        (_, Some(Key::Inbox(PartitionId(0xfff6)))) => cursor(0xfff6, boot),
+        (_, Some(Key::Inbox(PartitionId(0xfff5)))) => cursor(0xfff5, uptime_ms),
+        _ => disk.get(key).map(|(value, _)| value.clone()),
+    }
+}
+
+/// Returns the present fields of an encoded struct.
+fn fields_of(value: &impl Wire) -> Vec<Bytes> {
+    let mut reader = Reader::new(value.to_bytes());
+    std::iter::from_fn(|| <Option<Bytes> as Wire>::take(&mut reader).ok()).flatten().collect()
+}
+
+fn assert_migrated(old: &Disk, new: &Disk, loaded: &Loaded) {
+    const INVENTED: u32 = u32::MAX - 45;
+    for (key, (value, is_secret)) in old.iter().filter(|(key, _)| key[..] != [VERSION_TABLE]) {
+        let mut reader = Reader::new(value.clone());
+        match Key::from_bytes(key) {
+            Some(Key::Conversation(id)) => {
+                let old = ConversationRow::take(&mut reader).unwrap();
+                let new = loaded.conversations.iter().find(|row| row.id == id).unwrap();
+                let (invented, own): (Vec<_>, _) =
+                    old.settings.fields.iter().cloned().partition(|one| one.id >= INVENTED);
+                assert_eq!(
+                    *new,
+                    ConversationRow { settings: Settings { fields: own.into() }, record: new.record.clone(), ..old }
+                );
+                let is_same =
+                    |(field, new): (&Field, Bytes)| field.value == new || (new.is_empty() && field.value == [1][..]);
+                assert!(
+                    invented.len() == fields_of(&new.record).len()
+                        && invented.iter().zip(fields_of(&new.record)).all(is_same)
+                );
+            }
+            Some(Key::Outbox(local)) => {
+                let new = loaded.outbox.iter().find(|row| row.item.local == local).unwrap();
+                assert_eq!(ConversationId::take(&mut reader), Ok(new.conversation));
+                let mut old = Item::take(&mut reader).unwrap();
+                let invented: Vec<_> =
+                    (INVENTED..=u32::MAX).filter_map(|id| old.draft.extensions.get(id).cloned()).collect();
+                assert_eq!(invented, fields_of(&new.item.draft.state));
+                old.draft.extensions.retain(&|id| id < INVENTED);
+                old.draft.state = new.item.draft.state.clone();
+                assert_eq!(old, new.item);
+            }
+            // The key of a counter has its number.
+            Some(Key::LastLocal(_) | Key::LastNumber(..)) => assert!(new.contains_key(key), "{key:?}"),
+            _ => {
+                assert_eq!(in_released_form(key, loaded, new).as_ref(), Some(value), "{key:?}");
+                assert_eq!(new.get(key).is_some_and(|(_, is_secret)| *is_secret), *is_secret, "{key:?}");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_store_of_each_release_is_migrated_whole_also_after_an_aborted_transaction() {
+    let names = ["5a9476a", "8ad7d252", "9f975ad4", "f4308f68"].map(|release| format!("{release}/web/browser"));
+    for fixture in names.iter().map(String::as_str).chain(["f4308f68/web/browser-user"]) {
+        let old = released(fixture);
+        let mut host = Host::new(old.clone());
+        assert_eq!(
+            host.run(async |io| has_keys(io).await).unwrap(),
+            old[&vec![VERSION_TABLE]].0 == [2][..],
+            "{fixture}"
+        );
+        host.is_disk_full = true;
+        assert!(matches!(reload(&mut host), Err(Error::Store(_))) && host.disk == old, "{fixture}");
+
+        let mut host = Host::new(host.disk);
+        let loaded = reload(&mut host).unwrap();
+        assert!(loaded.account.is_some() && !loaded.conversations.is_empty(), "{fixture}");
+        assert!(loaded.inbox.iter().all(|(partition, _)| (1..0xfff5).contains(&partition.0)), "{fixture}");
+        assert_migrated(&old, &host.disk, &loaded);
+        reload(&mut host).unwrap();
+        assert_eq!(host.writes, [true], "{fixture}: the migration is one durable transaction");
+    }
+}
+
+#[test]
+fn scans_see_the_steps_of_their_transaction() {
+    for seed in 0..200 {
+        let mut random = ChaCha12Rng::seed_from_u64(seed);
+        let mut below = move |limit: u32| u8::try_from(random.next_u32() % limit).unwrap();
+        let disk: Disk = (0..below(40)).map(|_| (vec![below(40)], (Bytes::new(), false))).collect();
+        let mut model: BTreeMap<_, _> = disk.iter().map(|(key, (value, _))| (key.clone(), value.clone())).collect();
+        Host::new(disk).run(async move |io| {
+            let mut map = Map::new(io);
+            for step in 0..30_u8 {
+                let start = below(40);
+                let keys = vec![start]..vec![start + 1 + below(20)];
+                if below(4) > 0 {
+                    model.insert(vec![start], Bytes::from(vec![step]));
+                    map.put_bytes(vec![start], vec![step].into(), false);
+                } else {
+                    model.retain(|key, _| !keys.contains(key));
+                    map.delete_bytes(keys, false);
+                }
+                let keys = vec![below(20)]..vec![20 + below(20)];
+                let order = [Order::Ascending, Order::Descending][usize::from(below(2))];
+                let limit = usize::from(below(12));
+                let mut expected: Vec<_> = model.clone().into_iter().filter(|(key, _)| keys.contains(key)).collect();
+                if order == Order::Descending {
+                    expected.reverse();
+                }
+                expected.truncate(limit);
+                assert_eq!(map.scan_bytes(keys, order, limit).await.unwrap(), expected, "seed {seed}");
+            }
+        });
+    }
 }

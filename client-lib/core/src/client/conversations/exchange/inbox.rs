@@ -12,7 +12,8 @@ use crate::client::conversations::table::{Changed, Conversation, Table};
 use crate::client::io::{Io, Kind};
 use crate::client::{Action, ConnectionId, StreamId};
 use crate::conversation::inbox::InboxCursors;
-use crate::storage::store::{AWAITS_LIST, Change, FIXED_NAMES, RESTORE};
+use crate::storage::fact::Fact;
+use crate::storage::store::Change;
 
 /// The shortest wait before an inbox is opened again that the server has closed. It doubles each
 /// time.
@@ -50,16 +51,13 @@ pub(crate) struct Inbox {
 
 impl Inbox {
     pub(super) fn new(cursors: Vec<(PartitionId, MessageId)>, was_welcomed: bool) -> Self {
-        let first_list = if cursors.contains(&(AWAITS_LIST, MessageId(1))) {
-            FirstList::Awaited
-        } else if was_welcomed {
-            FirstList::Loaded
-        } else {
-            FirstList::NeverConnected
-        };
-        let cursors =
-            cursors.into_iter().filter(|(partition, _)| ![RESTORE, AWAITS_LIST, FIXED_NAMES].contains(partition));
+        let first_list = if was_welcomed { FirstList::Loaded } else { FirstList::NeverConnected };
         Self { first_list, cursors: InboxCursors::new(cursors), ..Self::default() }
+    }
+
+    /// Notes that an earlier run has ended before the whole list arrived.
+    pub(crate) fn await_list(&mut self) {
+        self.first_list = FirstList::Awaited;
     }
 
     pub(crate) fn has_loaded_list(&self) -> bool {
@@ -69,7 +67,7 @@ impl Inbox {
     pub(super) fn welcomed(&mut self, io: &mut Io) {
         if self.first_list == FirstList::NeverConnected {
             self.first_list = FirstList::Awaited;
-            io.write(Change::Inbox(AWAITS_LIST, MessageId(1)));
+            io.write_fact(Fact::AwaitsList(true));
         }
     }
 
@@ -139,7 +137,7 @@ impl Inbox {
 
     pub(crate) fn synced(&mut self, io: &mut Io, table: &mut Table, version: u64) {
         if std::mem::replace(&mut self.first_list, FirstList::Loaded) == FirstList::Awaited {
-            io.write(Change::Inbox(AWAITS_LIST, MessageId(0)));
+            io.write_fact(Fact::AwaitsList(false));
         }
         // The version may be lower than before: each node starts to count with the session.
         self.version = version;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rove_protocol::ids::{ConversationId, MessageId};
+use rove_protocol::ids::ConversationId;
 
 use super::Feature;
 use super::feeds::Feeds;
@@ -10,9 +10,8 @@ use crate::client::conversations::base::Base;
 use crate::client::conversations::table::expiring::{self, NextExpiry};
 use crate::client::conversations::table::{Changed, Concern, timer};
 use crate::client::io::Io;
-use crate::clock::CURSORS;
 use crate::outbox::{Effects, Outcome, RefusedTimers};
-use crate::storage::store::Change;
+use crate::storage::fact::Fact;
 
 /// The longest wait for an expiry. After 1 h the client looks at the clock again, which the user
 /// may have set.
@@ -55,10 +54,8 @@ impl Expiry {
     }
 
     fn save_clock(&self, io: &mut Io) {
-        if let Some(values) = self.next_erasure_ms.and_then(|next_ms| io.clock.take_unsaved(next_ms)) {
-            for (cursor, value) in CURSORS.into_iter().zip(values) {
-                io.write(Change::Inbox(cursor, MessageId(value)));
-            }
+        if let Some(clock) = self.next_erasure_ms.and_then(|next_ms| io.clock.take_unsaved(next_ms)) {
+            io.write_fact(Fact::Clock(clock));
         }
     }
 }

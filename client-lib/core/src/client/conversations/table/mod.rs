@@ -49,7 +49,7 @@ pub(crate) mod witness;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId};
+use rove_protocol::ids::{AccountId, ConversationId, DeviceId};
 use rove_protocol::registry::{ConversationKind, Role};
 
 use crate::client::io::Io;
@@ -60,7 +60,7 @@ use crate::encryption::{EncryptionStatus, IS_BUILT, Keyring};
 use crate::messages::timeline::LocalId;
 use crate::storage::lost::Lost;
 use crate::storage::record::JournalProgress;
-use crate::storage::store::{AccountRow, Expiring, FIXED_NAMES, Loaded};
+use crate::storage::store::{AccountRow, Expiring, Loaded};
 use crate::types::{ClientStats, is_generated_handle};
 pub(crate) use changed::{Changed, Listing};
 pub(crate) use concern::Concern;
@@ -121,13 +121,12 @@ pub(crate) struct Table {
 
 impl Table {
     pub(crate) fn new(options: &Options, loaded: Loaded) -> Self {
-        let has_fixed_names = loaded.inbox.contains(&(FIXED_NAMES, MessageId(1)));
         let mut new = Self {
             all: Tracked::new(loaded.writer, options.outbox_posts),
             initial_events: options.initial_events,
             last_local: loaded.last_local,
             expiring: loaded.expiring,
-            profiles: Profiles::new(loaded.names, has_fixed_names),
+            profiles: Profiles::new(loaded.names, loaded.has_fixed_names),
             stats: ClientStats { writers_minted: u64::from(loaded.was_copy), ..ClientStats::default() },
             ..Self::default()
         };

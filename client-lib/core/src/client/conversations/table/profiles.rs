@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rove_protocol::ids::{AccountId, MessageId};
+use rove_protocol::ids::AccountId;
 use rove_protocol::limits;
 use rove_protocol::message::{self, Event, Presence, SetProfile, Status};
 use rove_protocol::registry::PostExtension;
@@ -16,7 +16,8 @@ use crate::client::Action;
 use crate::client::io::Io;
 use crate::files::AvatarId;
 use crate::small;
-use crate::storage::store::{AppInfo, Change, FIXED_NAMES, NameRow};
+use crate::storage::fact::Fact;
+use crate::storage::store::{AppInfo, Change, NameRow};
 use crate::types::{AccountInfo, Profile, is_generated_handle};
 
 /// How long a name is used before it is requested again. With 1 h, a group of 100 active members
@@ -115,7 +116,7 @@ impl Profiles {
     pub(crate) fn set_fixed_names(&mut self, io: &mut Io, are_fixed: bool) {
         if std::mem::replace(&mut self.has_fixed_names, are_fixed) != are_fixed {
             self.outdated.extend(self.apps.keys());
-            io.write(Change::Inbox(FIXED_NAMES, MessageId(are_fixed.into())));
+            io.write_fact(Fact::FixedNames(are_fixed));
         }
     }
 
