@@ -118,7 +118,9 @@ pub(crate) fn body(caption: &str, files: &[Attachment]) -> Attachments {
 
 /// Returns the type and the body of a message with another text. Its files stay as they are.
 pub(crate) fn with_text(content_type: ContentType, body: &Bytes, text: String) -> (ContentType, Bytes) {
-    match Attachments::decode_body(body.clone()).ok().filter(|_| content_type == ContentType::Files) {
+    let attachments =
+        if content_type == ContentType::Files { Attachments::decode_body(body.clone()).ok() } else { None };
+    match attachments {
         Some(all) => (content_type, Attachments { caption: text, ..all }.encode_body().into()),
         None => (ContentType::Text, text.into()),
     }

@@ -222,8 +222,8 @@ impl Http {
         let request = request.body(()).map_err(|error| Error::InvalidArgument(error.to_string()))?;
         let answer = drive(self.driver.get_mut(), self.requests.send(request, body)).await?;
         // A company's filter may have a trusted certificate, and still block the server.
-        if let Some(way) =
-            self.way.as_ref().filter(|_| answer.status().is_redirection() || has_type(&answer, "text/html"))
+        if let Some(way) = &self.way
+            && (answer.status().is_redirection() || has_type(&answer, "text/html"))
         {
             way.works(false);
             self.has_detour = true;

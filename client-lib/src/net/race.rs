@@ -117,7 +117,9 @@ impl<'a> Race<'a> {
 
     /// Reports the cause of a way that has failed before its time-out.
     pub(super) fn failed(&self, error: &Error) {
-        if let Some(outage) = error.outage().filter(|_| !matches!(error, Error::Timeout(_))) {
+        if let Some(outage) = error.outage()
+            && !matches!(error, Error::Timeout(_))
+        {
             self.report(Step::Failed(outage));
         }
     }

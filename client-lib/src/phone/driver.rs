@@ -139,7 +139,7 @@ impl Shared {
 
     /// Waits until the client runs. It neither opens nor resumes it.
     pub(super) async fn running(&self) -> Client {
-        self.wait_for(|state, _| state.client.clone().filter(|_| state.lifecycle.is_running())).await
+        self.wait_for(|state, _| if state.lifecycle.is_running() { state.client.clone() } else { None }).await
     }
 
     /// Returns the options for a client that is opened now, with the store of the present user.
@@ -202,7 +202,7 @@ impl Shared {
         let opening = self.opening.lock().await;
         if let Some(client) = self.open_client(&opening).await {
             let state = self.state.lock();
-            let failure = state.failure.clone().filter(|_| state.lifecycle.is_blocked(self.now_ms()));
+            let failure = if state.lifecycle.is_blocked(self.now_ms()) { state.failure.clone() } else { None };
             return failure.map_or(Ok(Some(client)), Err);
         }
         let options = self.options_now()?;

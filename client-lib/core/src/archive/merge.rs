@@ -130,7 +130,10 @@ pub(crate) fn merge(chunk: &Chunk, own: &Chunk, later: &Later, epoch: u64) -> Me
         let inside = || stored.range(range.from..=range.to);
         let pieces = without(*range, inside().map(|(seq, _)| *seq));
         let first = inside().map(|(_, own)| *own).find(|own| is_closed(own)).filter(|own| is_hidden(own));
-        if let Some(first) = first.filter(|_| range.reason == UnavailableReason::BeforeDevice && pieces.is_empty()) {
+        if let Some(first) = first
+            && range.reason == UnavailableReason::BeforeDevice
+            && pieces.is_empty()
+        {
             events.insert(first.seq, closed(first, true));
         }
         unavailable.extend(pieces);

@@ -226,7 +226,7 @@ impl Client {
         self.link.set_portal(&self.io, self.outage().is_some_and(crate::error::Outage::may_need_network_log_in));
         self.link.advance_connections(&mut self.io);
         self.relay();
-        let nodes = Some(self.link.nodes()).filter(|_| !self.link.is_stopping());
+        let nodes = (!self.link.is_stopping()).then(|| self.link.nodes());
         self.conversations.advance(&mut self.io, nodes, &self.account.row().access_token);
         self.link.send_foreground(&mut self.io);
         self.conversations.advance_control(&mut self.io);

@@ -139,7 +139,8 @@ impl Client {
     /// Explains to a user why the server refuses a message in this conversation.
     pub fn explain_refusal(&self, id: ConversationId, code: ErrorCode) -> String {
         let why = view::explain_refusal(self.table(), id, code);
-        match self.file_limits().and_then(|limits| limits.file).filter(|_| code == ErrorCode::BodyTooLarge) {
+        let limits = if code == ErrorCode::BodyTooLarge { self.file_limits() } else { None };
+        match limits.and_then(|limits| limits.file) {
             Some(limit) => format!("{why}: a file may have {}", describe_limit(limit)),
             None => why,
         }

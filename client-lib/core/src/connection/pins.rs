@@ -50,7 +50,8 @@ impl AnnouncedPins {
     /// Returns `address` with the pins that count. One without pins stays as it is.
     pub(crate) fn applied_to(&self, address: &str) -> String {
         let has_pins = pins_of(address).next().is_some() && !self.trusted.0.is_empty();
-        let Some((nodes, _)) = address.split_once('?').filter(|_| has_pins) else { return address.to_owned() };
+        let parts = if has_pins { address.split_once('?') } else { None };
+        let Some((nodes, _)) = parts else { return address.to_owned() };
         let pairs: Vec<_> = self.trusted.0.iter().map(|pin| ["pin=", &URL_SAFE_NO_PAD.encode(pin)].concat()).collect();
         [nodes, "?", &pairs.join("&")].concat()
     }

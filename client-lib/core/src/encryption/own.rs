@@ -153,7 +153,10 @@ impl Keyring {
     /// that still has the old one would never welcome the device again, and the records of the
     /// commits that it has missed may have expired.
     pub(crate) fn has_lapsed(&self, keys: &AccountKeys, now_ms: u64) -> bool {
-        let Some(own) = self.own.as_ref().filter(|_| keys.identity == self.identity()) else { return false };
+        let Some(own) = self.own.as_ref() else { return false };
+        if keys.identity != self.identity() {
+            return false;
+        }
         let is_old = own.made_ms > 0 && own.made_ms.saturating_add(limits::LEAF_MS) <= now_ms;
         keys.leaf.map_or(own.is_registered || is_old, |leaf| leaf == own.leaf_key && is_old)
     }
@@ -222,7 +225,8 @@ impl Keyring {
         }
         // A batch of which the server has no trace may be sent again, and so may its present one.
         let may_repeat = (keys.batch < own.batch || is_listed) && by_device < rules.batch_ms;
-        let (request, change) = match own.upload.clone().filter(|_| may_repeat) {
+        let repeated = if may_repeat { own.upload.clone() } else { None };
+        let (request, change) = match repeated {
             Some(upload) => upload,
             None => self.new_batch(identity, keys.batch, now_ms)?,
         };

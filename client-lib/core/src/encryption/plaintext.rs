@@ -72,7 +72,9 @@ pub(super) fn opened(event: &Event, post: Post, target: Option<PostTag>) -> Opti
     let has_timer = inner.expires_s().is_some();
     let expiry = [inner.expires_s(), outer.expires_s()].into_iter().flatten().min();
     let mut extensions = inner.with_flag(PostExtension::Everyone, everyone).with_thread(thread).with_expiry(expiry);
-    if let Some(target) = target.filter(|_| needs_target(post.kind)) {
+    if let Some(target) = target
+        && needs_target(post.kind)
+    {
         extensions = with_sealed_target(extensions, target);
     }
     let Post { refers_to, content_type, mentions, body, .. } = post;

@@ -144,7 +144,8 @@ impl Keyring {
             return Plan::Nothing;
         }
         let (is_worn, must_restart) = (is_due || group.is_worn(&self.rules, now_ms, self.wall_ms), group.must_restart);
-        let Some(tree) = self.mls.tree(id).ok().filter(|_| !must_restart) else { return Plan::Claim(restart) };
+        let tree = if must_restart { None } else { self.mls.tree(id).ok() };
+        let Some(tree) = tree else { return Plan::Claim(restart) };
         // The server cannot give this account a device with another identity.
         let identity = self.identity();
         let stays = |leaf: &&Leaf| {
@@ -182,7 +183,7 @@ impl Keyring {
         let (identity, previous) = (self.identity(), self.epoch(id));
         let claimed = |leaf: &LeafInfo| {
             let package = keys.iter().find(|key| key.device == leaf.device)?.package.clone();
-            let identity = identity.filter(|_| leaf.account == signer.account);
+            let identity = if leaf.account == signer.account { identity } else { None };
             Some(Claimed { account: leaf.account, device: leaf.device, identity, package })
         };
         let add: Vec<Claimed> = draw.add.iter().filter_map(claimed).collect();

@@ -214,7 +214,9 @@ impl Timeline {
         for at in expired {
             if let Some(line) = self.lines.remove(&at) {
                 self.removed(&line);
-                if let Some(line) = line.into_stand_in().filter(|_| self.thread.is_none()) {
+                if let Some(line) = line.into_stand_in()
+                    && self.thread.is_none()
+                {
                     self.insert(line);
                 }
             }
@@ -245,13 +247,16 @@ impl Timeline {
     /// Removes all that came after `last`, because the log has lost it.
     pub fn truncate(&mut self, last: Seq) {
         let mut kept = BTreeMap::new();
-        for line in self.lines.values().filter(|_| self.follows()) {
+        for line in self.lines.values() {
+            if !self.follows() {
+                break;
+            }
             let changes = line.references.values().cloned().map(Origin::Event);
             // The store has erased the text, so it stays away if the server loses the deletion.
             let deletes = |event: &Event| (event.kind, event.refers_to) == (EventKind::Deletion, line.origin.first());
             let is_deleted = line.references.values().any(deletes);
             for origin in changes.chain([line.origin.clone()]) {
-                let erased = origin.event().filter(|_| is_deleted).and_then(Event::erased);
+                let erased = if is_deleted { origin.event().and_then(Event::erased) } else { None };
                 kept.insert(origin.first(), erased.map_or(origin, Origin::Event));
             }
         }
@@ -415,7 +420,7 @@ impl Timeline {
             if !self.shows(event.seq, thread_of(&event)) {
                 return;
             }
-            let tag = event.extensions.tag().filter(|_| event.author == self.me);
+            let tag = if event.author == self.me { event.extensions.tag() } else { None };
             // Any member can copy a tag, and a restored store may post twice.
             let tag = tag.filter(|tag| *self.tags.entry(*tag).or_insert(event.seq) == event.seq);
             let id = tag.map_or(ItemId::Event(event.seq), ItemId::Post);
@@ -442,7 +447,10 @@ impl Timeline {
 
     /// Counts an event at its root, if it is a reply in a thread and has its text.
     fn count_reply(&mut self, event: &Event) {
-        let Some(root) = thread_of(event).filter(|_| event.content_type != ContentType::Erased) else { return };
+        if event.content_type == ContentType::Erased {
+            return;
+        }
+        let Some(root) = thread_of(event) else { return };
         self.add_missing_root(event);
         if let Some(root) = self.lines.get_mut(&root) {
             root.count_reply(event);

@@ -161,7 +161,7 @@ fn gif(bytes: &[u8]) -> Option<(u32, u32)> {
     }
     let side =
         |screen, frame| Some(little(bytes, screen, 2)?.max(little(bytes, frame, 2)? + little(bytes, frame + 4, 2)?));
-    side(6, at + 1).zip(side(8, at + 3)).filter(|_| bytes.get(at) == Some(&b','))
+    if bytes.get(at) == Some(&b',') { side(6, at + 1).zip(side(8, at + 3)) } else { None }
 }
 
 #[cfg(test)]

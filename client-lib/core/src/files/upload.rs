@@ -266,7 +266,7 @@ impl Uploads {
             self.skipped += 1;
             self.left_early += 1;
         }
-        let node = nodes.get(self.skipped % nodes.len().max(1)).filter(|_| !self.is_renewing);
+        let node = if self.is_renewing { None } else { nodes.get(self.skipped % nodes.len().max(1)) };
         while let Some(node) = node {
             let (requests, bytes) = (self.flights().count(), self.flights().map(|flight| flight.length).sum());
             let due = self.all.iter_mut().filter(|upload| upload.is_ready() && upload.not_before_ms <= now_ms);
@@ -369,7 +369,10 @@ impl Uploads {
             upload.backoff.at_least(least_ms.into());
             let wait_ms = upload.backoff.next_ms(random);
             upload.not_before_ms = now_ms + wait_ms;
-            if let Some(outage) = upload.outage.as_ref().filter(|_| upload.outage != known && owner != Owner::Nobody) {
+            if let Some(outage) = upload.outage.as_ref()
+                && upload.outage != known
+                && owner != Owner::Nobody
+            {
                 self.outputs.push_back(Output::Postponed(outage.to_string(), wait_ms.try_into().unwrap_or(u32::MAX)));
             }
         }

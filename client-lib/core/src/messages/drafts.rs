@@ -77,7 +77,7 @@ pub(super) fn append(text: &mut String, more: &str) {
 
 /// Returns the lines of `text` before `end`, if its last lines are `end`.
 fn lines_before<'a>(text: &'a str, end: &str) -> Option<&'a str> {
-    text.strip_suffix(end)?.strip_suffix('\n').filter(|_| !end.is_empty())
+    if end.is_empty() { None } else { text.strip_suffix(end)?.strip_suffix('\n') }
 }
 
 /// Applies the change from `base` to `new` to a stored text.
@@ -137,7 +137,8 @@ impl SavedDraft {
         }
         if has_changed(self) {
             if id(self.edit) == id(new.edit) {
-                let old = base.edit_text.as_deref().filter(|_| id(base.edit) == id(new.edit)).unwrap_or_default();
+                let old =
+                    if id(base.edit) == id(new.edit) { base.edit_text.as_deref().unwrap_or_default() } else { "" };
                 self.edit_text = match (self.edit_text.take(), new.edit_text) {
                     (Some(stored), Some(new)) => Some(merge_text(&stored, old, &new)),
                     (stored, new) => stored.or(new),

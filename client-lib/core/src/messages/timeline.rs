@@ -241,7 +241,8 @@ impl TimelineItem {
     /// Adds the mentions, the extensions and the files of a message.
     fn extended(mut self, me: AccountId, mentions: Vec<AccountId>, extensions: &Extensions) -> Self {
         if let Content::Other { content_type: ContentType::Files, body, .. } = &self.content
-            && let Some((caption, files)) = files::attachments(body, extensions).filter(|_| are_known(extensions))
+            && let Some((caption, files)) = files::attachments(body, extensions)
+            && are_known(extensions)
         {
             (self.content, self.files) = (Content::Text(caption), files);
         }
@@ -358,7 +359,7 @@ pub fn is_item(event: &Event) -> bool {
 
 /// Returns the root, if the event is a reply in a thread.
 pub fn thread_of(event: &Event) -> Option<Seq> {
-    event.extensions.thread().filter(|_| event.kind == EventKind::Message)
+    if event.kind == EventKind::Message { event.extensions.thread() } else { None }
 }
 
 /// Returns whether an event is an item of the conversation's timeline, and not of a thread.
@@ -390,7 +391,7 @@ fn not_understood(event: &Event) -> Content {
 
 /// Creates the item of a single event.
 pub fn line(event: &Event, me: AccountId) -> TimelineItem {
-    let tag = event.extensions.tag().filter(|_| event.author == me);
+    let tag = if event.author == me { event.extensions.tag() } else { None };
     let id = tag.map_or(ItemId::Event(event.seq), ItemId::Post);
     let content = if is_understood(event) { event_content(event) } else { not_understood(event) };
     let item = TimelineItem {
@@ -490,7 +491,10 @@ pub(crate) fn newest<'a>(message: &Event, references: impl Iterator<Item = &'a E
 
 /// Gives the event of a message the text, data and mentions of an edit, if both have a text.
 pub(crate) fn edit_event(message: &mut Event, edit: &Event) {
-    let Some(text) = edited_text(edit.content_type, &edit.body).filter(|_| has_text(message)) else { return };
+    if !has_text(message) {
+        return;
+    }
+    let Some(text) = edited_text(edit.content_type, &edit.body) else { return };
     message.extensions = message.extensions.clone().with_flag(PostExtension::Replaced, false).with_data(None);
     (message.content_type, message.body) = files::with_text(message.content_type, &message.body, text);
     if edit.extensions.has(PostExtension::Mentions) {

@@ -94,7 +94,10 @@ impl Draft {
     /// caption, the text is the address of the first page.
     pub(crate) fn without_pages(&self) -> Option<Self> {
         let Attachments { caption, files } = Attachments::decode_body(self.body.clone()).ok()?;
-        let first = files.iter().next().filter(|_| files.iter().all(|file| file.kind == FileKind::Link))?;
+        if files.iter().any(|file| file.kind != FileKind::Link) {
+            return None;
+        }
+        let first = files.iter().next()?;
         self.needs_upload().then(|| Self {
             content_type: ContentType::Text,
             body: if caption.is_empty() { first.url.clone() } else { caption }.into(),

@@ -43,7 +43,10 @@ impl Outbox {
 
     /// Lets the post of [`Outbox::next_to_seal`] disappear after these seconds at the latest.
     pub(crate) fn limit_lifetime(&mut self, post: Post, seconds: Option<u64>) -> Post {
-        let Some((seconds, index)) = seconds.filter(|_| post.kind.expires()).zip(self.index_to_seal()) else {
+        if !post.kind.expires() {
+            return post;
+        }
+        let Some((seconds, index)) = seconds.zip(self.index_to_seal()) else {
             return post;
         };
         let item = &mut self.entries[index].item;

@@ -156,7 +156,10 @@ impl Outbox {
                 undecided = true;
                 continue;
             }
-            let number = entry.item.number.filter(|_| entry.stored)?;
+            if !entry.stored {
+                return None;
+            }
+            let number = entry.item.number?;
             if (undecided && number > last) || (stream.is_over_quota() && entry.needs_quota()) {
                 return None;
             }

@@ -115,9 +115,11 @@ impl<'a> Handover<'a> {
     /// change of the server's key, a store with keys trusts only the known ones for the log-in.
     pub fn address(&self, server: &str) -> String {
         let known: Vec<&str> = pins(server).filter(|pin| self.has_pin(pin)).collect();
-        match server.split_once('?').filter(|_| !known.is_empty() && !self.loaded.keys.is_empty()) {
-            Some((nodes, _)) => [nodes, "?", &known.join("&")].concat(),
-            None => server.to_owned(),
+        match server.split_once('?') {
+            Some((nodes, _)) if !known.is_empty() && !self.loaded.keys.is_empty() => {
+                [nodes, "?", &known.join("&")].concat()
+            }
+            _ => server.to_owned(),
         }
     }
 

@@ -350,7 +350,9 @@ impl Lost {
             let is_shown = is_back && (!is_edit || known.event.kind == EventKind::Edit);
             let kind = if is_open && !is_edit { EventKind::Edit } else { known.event.kind };
             let stays = !is_shown && event.content_type != ContentType::Erased;
-            if let Some(known) = self.take(key).filter(|_| stays) {
+            if let Some(known) = self.take(key)
+                && stays
+            {
                 self.load(LostMessage { place, event: Event { kind, ..known.event }, ..known });
             }
         } else if !is_edit && let Some(known) = self.shelved.get_mut(&key) {

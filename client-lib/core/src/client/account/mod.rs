@@ -240,7 +240,8 @@ fn export_page(body: &Bytes) -> Result<ExportPage, Error> {
     let lines = text.trim_end();
     let (before, last) = lines.rsplit_once('\n').unwrap_or(("", lines));
     let last: NextJson = parse(last.as_bytes())?;
-    match last.after.filter(|_| last.r#type == "next") {
+    let next = if last.r#type == "next" { last.after } else { None };
+    match next {
         Some(next) => Ok(ExportPage { lines: before.to_owned(), next: Some(next) }),
         None => Ok(ExportPage { lines: lines.to_owned(), next: None }),
     }
@@ -269,8 +270,8 @@ impl Account {
     pub(super) fn enter(&mut self, io: &mut Io, call: CallId, is_new: bool, credentials: Credentials) {
         let Credentials { server, handle, password, device_name, invitation, name } = credentials;
         let handle = rove_text::bare_handle(&handle).to_owned();
-        let invitation = invitation.as_deref().filter(|_| is_new);
-        let name = name.as_deref().filter(|_| is_new);
+        let invitation = if is_new { invitation.as_deref() } else { None };
+        let name = if is_new { name.as_deref() } else { None };
         let body = json(&CredentialsJson {
             handle: &handle,
             password: &password,

@@ -292,7 +292,10 @@ impl Link {
             self.connections.drop_candidate(io);
             self.liveness.tried_unnecessarily(io);
         }
-        let Some(session) = self.session().filter(|_| self.carriers == Carriers::Both) else { return };
+        if self.carriers != Carriers::Both {
+            return;
+        }
+        let Some(session) = self.session() else { return };
         if session.carrier == Carrier::Quic {
             if self.liveness.heard_ms >= session.welcomed_at_ms + STABLE_MS {
                 self.connections.udp.reset_tries();
@@ -372,9 +375,10 @@ impl Link {
 
     /// Learns from the end of a session that a candidate has raced because of its silence.
     pub(super) fn note_replacement(&mut self, io: &Io, old: &Connection) {
-        let Some(Reason::Silent(since_ms)) = self.connections.reason().filter(|_| !self.can_migrate(old)) else {
+        let Some(Reason::Silent(since_ms)) = self.connections.reason() else { return };
+        if self.can_migrate(old) {
             return;
-        };
+        }
         let was_useless = self.note_silent_end(io, old.welcomed_at_ms, since_ms);
         // The late events of the new session say nothing about a NAT.
         self.roaming.after_silence = None;

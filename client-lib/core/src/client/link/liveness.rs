@@ -160,7 +160,7 @@ impl Link {
     pub(super) fn check_path(&mut self, io: &Io) {
         self.probe(io);
         self.time_answer(io);
-        self.liveness.checking_ms = self.liveness.timed_ms.filter(|_| self.is_attentive());
+        self.liveness.checking_ms = if self.is_attentive() { self.liveness.timed_ms } else { None };
     }
 
     /// Handles a weak sign of a change. Frequent signs do not delay the end of a dead connection.
@@ -231,7 +231,7 @@ impl Link {
         let used_ms = (*heard_ms).max(*asked_ms);
         let proven_ms = if is_fixed { *heard_ms } else { used_ms };
         let is_idle = is_attentive && beats.unanswered_since_ms().is_none();
-        let check_ms = self.roaming.checks.due_ms(proven_ms, beats.sent_at_ms()).filter(|_| is_idle);
+        let check_ms = if is_idle { self.roaming.checks.due_ms(proven_ms, beats.sent_at_ms()) } else { None };
         if check_ms.is_some_and(|check_ms| check_ms <= now_ms) {
             beats.hurry(now_ms);
         }
@@ -254,12 +254,12 @@ impl Link {
         if is_quiet && beat != Beat::Wait {
             beats.sent_quiet();
         }
-        let check_ms = check_ms.filter(|_| beat == Beat::Wait);
+        let check_ms = if beat == Beat::Wait { check_ms } else { None };
         let overdue_ms = beats.unanswered_since_ms().zip(patience_ms).map(|(since_ms, wait_ms)| since_ms + wait_ms);
         let should_try =
             beats.should_try_others(silent_since_ms, now_ms) || overdue_ms.is_some_and(|at_ms| at_ms <= now_ms);
         let tries_others = should_try && failover.allows_attempt(*heard_ms, *prompt_ms, now_ms);
-        let try_others_ms = silent_since_ms.filter(|_| !should_try).map(|since_ms| since_ms + long_ms);
+        let try_others_ms = if should_try { None } else { silent_since_ms.map(|since_ms| since_ms + long_ms) };
         let race_ms = if should_try { is_fixed.then(|| failover.allowed_ms(*heard_ms)) } else { overdue_ms };
         let race_ms = race_ms.filter(|at_ms| *at_ms > now_ms);
         for at_ms in

@@ -146,7 +146,8 @@ impl Link {
         let now_ms = io.now_ms();
         let since_ms = if self.session().is_some() { self.liveness.unanswered_since_ms() } else { Some(now_ms) };
         let is_wanted = self.is_attentive() && self.connections.is_running() && self.sleep.is_awake();
-        let Some(since_ms) = since_ms.filter(|_| is_wanted && !self.time_outs().is_measuring()) else {
+        let since_ms = if is_wanted && !self.time_outs().is_measuring() { since_ms } else { None };
+        let Some(since_ms) = since_ms else {
             self.roaming.reviving = None;
             return self.roaming.knocks.stop();
         };

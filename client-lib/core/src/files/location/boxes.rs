@@ -35,7 +35,10 @@ pub(super) fn children(mut part: Part<'_>) -> Option<Vec<Atom<'_>>> {
     let mut all = Vec::new();
     while part.bytes.iter().any(|byte| *byte != 0) {
         let mut rest = part;
-        let (name, range) = header(&mut rest, part.range().end).filter(|_| all.len() < CHILDREN)?;
+        if all.len() >= CHILDREN {
+            return None;
+        }
+        let (name, range) = header(&mut rest, part.range().end)?;
         all.push(Atom { name, whole: part.take(range.end - range.start)?, content: rest.take(range.end - rest.at)? });
     }
     Some(all)

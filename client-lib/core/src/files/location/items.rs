@@ -23,7 +23,10 @@ const NEEDED_XMP: &str = "HDRGainMap hdr-gain-map pixeldatainfo depthData Matte:
 pub(super) fn clean(plan: &mut Plan, mut infos: Part<'_>, siblings: &[Atom<'_>]) -> Option<()> {
     let version = infos.number(4)? >> 24;
     infos.take(if version == 0 { 2 } else { 4 })?;
-    let extents = extents(siblings).filter(|_| !plan.is_appended)?;
+    if plan.is_appended {
+        return None;
+    }
+    let extents = extents(siblings)?;
     let mut found = 0;
     for Atom { mut content, .. } in children(infos)? {
         let version = content.number(4)? >> 24;
@@ -81,7 +84,10 @@ fn extents(siblings: &[Atom<'_>]) -> Option<Vec<(u64, Range<u64>)>> {
         };
         let base = table.number(base_size)?.checked_add(origin)?;
         for _ in 0..table.number(2)? {
-            table.take(index_size).filter(|_| all.len() < EXTENTS)?;
+            if all.len() >= EXTENTS {
+                return None;
+            }
+            table.take(index_size)?;
             let start = table.number(offset_size)?.checked_add(base)?;
             // A length of 0 means the whole file.
             let length = table.number(length_size).filter(|length| *length > 0)?;

@@ -69,7 +69,10 @@ fn leaf(plan: &mut Plan, name: Name, range: std::ops::Range<u64>, mut first: Par
 
 /// Handles all boxes of a part. A damaged box does not keep the others from being cleaned.
 pub(super) fn walk(plan: &mut Plan, part: Part<'_>, depth: u32) -> Option<()> {
-    let all = children(part).filter(|_| depth < DEPTH)?;
+    if depth >= DEPTH {
+        return None;
+    }
+    let all = children(part)?;
     for atom in &all {
         if visit(plan, *atom, &all, depth + 1).is_none() {
             plan.doubt(Doubt::Damaged);

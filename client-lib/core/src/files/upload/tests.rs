@@ -51,7 +51,9 @@ impl World {
 
     /// Waits for the next request, and returns its method and the beginning of its piece.
     fn next(&mut self) -> (&'static str, Option<u64>) {
-        if let Some(next_ms) = self.advance().filter(|_| self.requests.is_empty()) {
+        if let Some(next_ms) = self.advance()
+            && self.requests.is_empty()
+        {
             self.now_ms = next_ms;
             self.advance();
         }

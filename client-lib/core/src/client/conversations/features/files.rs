@@ -158,7 +158,7 @@ impl Files {
 
     pub(crate) fn advance(&mut self, io: &mut Io, base: &mut Base, nodes: Option<&Nodes>, token: &str) {
         let is_running = nodes.is_some();
-        let session = base.exchange.session_id().filter(|_| is_running);
+        let session = if is_running { base.exchange.session_id() } else { None };
         // Requests outlive their session: TCP may still work when QUIC does not.
         if session != self.session && (session.is_some() || !is_running) {
             self.session = session;
@@ -249,7 +249,7 @@ impl Files {
             return;
         }
         let waiting: BTreeSet<LocalId> =
-            small::tree(conv.outbox.uploadable().filter(|_| may_upload).map(|item| item.local));
+            if may_upload { small::tree(conv.outbox.uploadable().map(|item| item.local)) } else { BTreeSet::new() };
         posts.retain(|local, post| {
             let stays = post.conversation != id || waiting.contains(local);
             if !stays {
@@ -259,7 +259,10 @@ impl Files {
             stays
         });
         let (mut ready, mut keeps_order) = (Vec::new(), false);
-        for item in base.table.get_or_add(id).outbox.uploadable().filter(|_| may_upload) {
+        for item in base.table.get_or_add(id).outbox.uploadable() {
+            if !may_upload {
+                break;
+            }
             let post = posts.entry(item.local).or_insert_with(|| {
                 let is_new = sealed.get_mut(&item.local).is_some_and(|sealed| std::mem::take(&mut sealed.is_new));
                 let own = if is_new { Step::Send } else { Step::Ask };

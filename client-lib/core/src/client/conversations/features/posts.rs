@@ -375,7 +375,10 @@ fn edit_unposted(
         io.done_when_stored(origin.call, Answer::Queued(item, local));
         return Ok(());
     }
-    let tag = tag.filter(|_| old.kind == EventKind::Message).ok_or_else(being_sent)?;
+    if old.kind != EventKind::Message {
+        return Err(being_sent());
+    }
+    let tag = tag.ok_or_else(being_sent)?;
     let edit = edit_of(base, &old, Draft { kind: EventKind::Edit, mentions: Vec::new(), ..draft })?;
     try_post(io, base, origin, id, edit.defer(tag)).map(drop)
 }
@@ -388,7 +391,10 @@ fn reply_to_unposted(
     mut reply: Draft,
 ) -> Result<Draft, Error> {
     let (Pending { draft: message, tag, .. }, me) = (unposted(base, id, post)?, base.table.me().account);
-    let tag = tag.filter(|_| message.kind == EventKind::Message && !message.needs_upload()).ok_or_else(being_sent)?;
+    if message.kind != EventKind::Message || message.needs_upload() {
+        return Err(being_sent());
+    }
+    let tag = tag.ok_or_else(being_sent)?;
     let mut open = reply.state.unresolved.clone().unwrap_or_default();
     open.answers(&mut reply, (me, message.extensions.thread()), me);
     reply.refers_to = reply.extensions.thread().unwrap_or_default();

@@ -50,7 +50,10 @@ pub(crate) fn find_unread(
         // After a failed jump, another device may have read everything.
         let first = first.or(timeline.range().map(|_| held.cursor));
         // The range of a conversation without events may still move.
-        if let Some(first) = first.filter(|_| timeline.thread().is_none() && held.cursor > Seq(0)) {
+        if let Some(first) = first
+            && timeline.thread().is_none()
+            && held.cursor > Seq(0)
+        {
             let events = usize::try_from(held.head.next().0.saturating_sub(first.0)).unwrap_or(usize::MAX);
             after = (held.floor < first && events <= items && timeline.range().is_none()).then_some(events);
             // The device cannot open the encrypted messages before its range.

@@ -36,7 +36,9 @@ pub(crate) fn set(io: &mut Io, base: &mut Base, id: ConversationId, typing: bool
     if typist.stop_ms().is_some() {
         subscriptions.touch(id);
     }
-    if let Some(session) = base.exchange.session_id().filter(|_| is_due) {
+    if let Some(session) = base.exchange.session_id()
+        && is_due
+    {
         io.send_datagram(session, &Typing { conversation: id, account: AccountId(0), typing });
     }
 }

@@ -93,8 +93,8 @@ pub(super) fn prepended(conv: &mut Conversation, io: &mut Io) {
 pub(crate) fn without_event(table: &mut Table, io: &mut Io, id: ConversationId, erasure: Erasure) {
     let Some(conv) = table.all.edit_known(id) else { return };
     uncount(conv, &erasure);
-    if let Some(unheld) =
-        conv.row.server_count.unheld.as_mut().filter(|_| conv.row.held.missing_after(conv.row.read) == 0)
+    if let Some(unheld) = conv.row.server_count.unheld.as_mut()
+        && conv.row.held.missing_after(conv.row.read) == 0
     {
         *unheld = 0;
     }

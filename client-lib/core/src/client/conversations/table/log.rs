@@ -71,7 +71,9 @@ impl Table {
         }
         let encoded = self.store_event(io, id, &event);
         let conv = self.all.edit(id);
-        if let Some(erasure) = Erasure::of(&event).filter(|_| event.kind.belongs_to_message()) {
+        if let Some(erasure) = Erasure::of(&event)
+            && event.kind.belongs_to_message()
+        {
             erasing::in_store(conv, io, erasure);
         }
         if !timeline::is_in_timeline(&event) {
@@ -207,7 +209,9 @@ impl Table {
     fn import_event(&mut self, io: &mut Io, id: ConversationId, event: &Event) {
         let (encoded, me) = (self.store_event(io, id, event), self.me.account);
         let conv = self.all.edit(id);
-        if let Some(erasure) = Erasure::of(event).filter(|_| event.kind.adds_text()) {
+        if let Some(erasure) = Erasure::of(event)
+            && event.kind.adds_text()
+        {
             erasing::in_store(conv, io, erasure);
         }
         if event.seq > conv.row.read {
@@ -222,7 +226,9 @@ impl Table {
 
     /// Remembers the seq of an own message. If several have the same tag, the first one counts.
     pub(crate) fn remember(&mut self, id: ConversationId, event: &Event) {
-        if let Some(tag) = event.extensions.tag().filter(|_| event.author == self.me.account) {
+        if let Some(tag) = event.extensions.tag()
+            && event.author == self.me.account
+        {
             self.own_messages.insert(tag, id, event.seq);
         }
     }

@@ -14,7 +14,10 @@ use crate::types::is_generated_handle;
 
 /// Takes the lost messages among the rows of the keys.
 pub(crate) fn load(table: &mut Table, rows: &[(Bytes, Bytes)]) {
-    for (id, message) in rows.iter().filter(|_| IS_BUILT).filter_map(of_row) {
+    if !IS_BUILT {
+        return;
+    }
+    for (id, message) in rows.iter().filter_map(of_row) {
         table.lost.entry(id).or_default().load(message);
     }
 }
@@ -116,7 +119,10 @@ pub(super) fn advance(table: &mut Table, io: &mut Io) -> [u64; 2] {
 
 /// Requests the names of all authors. A lost group gets no event that reports their erasure.
 pub(crate) fn request_authors(table: &mut Table, io: &Io) {
-    for author in table.lost.values().filter(|_| IS_BUILT).flat_map(Lost::authors) {
+    if !IS_BUILT {
+        return;
+    }
+    for author in table.lost.values().flat_map(Lost::authors) {
         table.profiles.request_name(io, author);
     }
 }

@@ -113,7 +113,7 @@ pub(crate) fn with_mentions(table: &Table, message: &Draft, mut edit: Draft) -> 
     if rove_text::has_at(&message.caption()) {
         // Another device has named accounts that this one does not know. The new text decides about
         // them. The last mention of a reply is the author that it answers.
-        let answered = message.mentions.last().filter(|_| message.refers_to > Seq(0));
+        let answered = if message.refers_to > Seq(0) { message.mentions.last() } else { None };
         kept.retain(|account| Some(account) == answered || !handle_of(table, *account).is_empty());
     }
     edit.extensions = edit.extensions.with_flag(PostExtension::Mentions, true);

@@ -322,11 +322,11 @@ impl Table {
 
     /// Returns `None` in a build without the feature, so the compiler removes what follows.
     pub(crate) fn keyring(&self) -> Option<&Keyring> {
-        self.keyring.as_deref().filter(|_| IS_BUILT)
+        if IS_BUILT { self.keyring.as_deref() } else { None }
     }
 
     pub(crate) fn keyring_mut(&mut self) -> Option<&mut Keyring> {
-        self.keyring.as_deref_mut().filter(|_| IS_BUILT)
+        if IS_BUILT { self.keyring.as_deref_mut() } else { None }
     }
 
     pub(crate) fn encryption_status(&self) -> EncryptionStatus {

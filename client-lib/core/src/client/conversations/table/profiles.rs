@@ -194,7 +194,7 @@ impl Profiles {
         for info in accounts.accounts.into_vec().into_iter().map(AccountInfo::from) {
             let account = info.account;
             let is_fresh = self.is_fresh(io, account) && !self.nameless.contains(&account);
-            let avatar = self.names.get(&account).and_then(|known| known.avatar).filter(|_| !info.is_deleted());
+            let avatar = if info.is_deleted() { None } else { self.names.get(&account).and_then(|known| known.avatar) };
             self.store_name(io, AccountInfo { avatar, ..info });
             if !is_fresh {
                 self.nameless.insert(account);
@@ -297,7 +297,8 @@ impl Profiles {
     }
 
     fn set_status(&mut self, account: AccountId, status: Option<Status>) {
-        match status.filter(|_| self.watched.contains(&account)) {
+        let status = if self.watched.contains(&account) { status } else { None };
+        match status {
             Some(status) => self.statuses.insert(account, status),
             None => self.statuses.remove(&account),
         };

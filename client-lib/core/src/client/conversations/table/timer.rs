@@ -16,7 +16,7 @@ fn last_change(conv: &Conversation) -> Option<TimerChange> {
 /// Returns the seconds after which new messages disappear.
 pub(crate) fn seconds(conv: &Conversation) -> Option<u64> {
     let change = last_change(conv);
-    let listed = conv.row.settings.keep_s().filter(|_| change.is_none_or(|change| change.seq <= conv.listed));
+    let listed = if change.is_none_or(|change| change.seq <= conv.listed) { conv.row.settings.keep_s() } else { None };
     listed.into_iter().chain(change.map(|change| change.seconds)).filter(|seconds| *seconds > 0).min()
 }
 

@@ -218,10 +218,13 @@ pub(crate) fn explain_refusal(table: &Table, id: ConversationId, code: ErrorCode
     if code == ErrorCode::LimitExceeded {
         return "this account has no room for more files: delete some messages with files".to_owned();
     }
-    if let Some(why) = table.encryption_status().obstacle().filter(|_| code == ErrorCode::NoKeys) {
+    if let Some(why) = table.encryption_status().obstacle()
+        && code == ErrorCode::NoKeys
+    {
         return why.to_owned();
     }
-    let Some(conv) = table.get(id).filter(|_| code == ErrorCode::Forbidden) else {
+    let conv = if code == ErrorCode::Forbidden { table.get(id) } else { None };
+    let Some(conv) = conv else {
         return describe(code);
     };
     let lowest = conv.row.settings.lowest_role(Right::Post, conv.row.member_count);

@@ -84,7 +84,8 @@ impl SeenProtection {
     fn opened(&mut self, event: &Event, is_unverified: bool) {
         let (author, is_edit, runs) = (event.author, event.kind == EventKind::Edit, &mut self.unverified.0);
         let open = runs.iter_mut().find(|run| run.is_open && run.author == author && run.to < event.seq);
-        match open.filter(|_| !is_edit) {
+        let open = if is_edit { None } else { open };
+        match open {
             Some(run) if is_unverified => run.to = event.seq,
             Some(run) => run.is_open = false,
             None if is_unverified => {

@@ -141,7 +141,7 @@ pub(super) fn event_shown(io: &mut Io, base: &mut Base, id: ConversationId, even
         }
         let seconds = timer_in(&changes)?;
         if event.device == base.table.me().device {
-            base.table.transit(id).early_timer_s = Some(seconds).filter(|_| seconds != before);
+            base.table.transit(id).early_timer_s = (seconds != before).then_some(seconds);
         }
         timer::set(&mut base.table, id, event.seq, seconds);
     } else if event.kind == EventKind::Created && base.table.opens(id) {

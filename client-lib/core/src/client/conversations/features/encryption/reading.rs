@@ -56,7 +56,7 @@ impl Encryption {
         base.exchange.correct_time(io, event.time_ms);
         let (me, now_ms) = (base.table.me().account, base.exchange.time_ms(io));
         let is_own = event.author == me && event.content_type == ContentType::Mls;
-        let own = base.table.get(id).filter(|_| is_own).and_then(|conv| conv.outbox.plain_post_of(&event));
+        let own = if is_own { base.table.get(id).and_then(|conv| conv.outbox.plain_post_of(&event)) } else { None };
         let is_sender = own.is_some();
         let timer_s = base.table.get(id).and_then(timer::seconds);
         let keyring = keyring_for(io, base, id)?;
@@ -146,7 +146,7 @@ impl Encryption {
             return;
         }
         let Some(fetch) = self.fetches.remove(&id) else { return };
-        let body = Some(response.body.clone()).filter(|_| response.code == ErrorCode::None);
+        let body = (response.code == ErrorCode::None).then(|| response.body.clone());
         if fetch.cursor != base.table.get_or_add(id).row.held.cursor || base.exchange.doubts.has(id) {
             return base.exchange.subscriptions.wake(io, id);
         }
@@ -187,7 +187,9 @@ impl Encryption {
             return;
         }
         (conv.row.held.floor, conv.row.held.cursor) = (start, start);
-        if let Some(keyring) = base.table.keyring_mut().filter(|_| skips) {
+        if let Some(keyring) = base.table.keyring_mut()
+            && skips
+        {
             keyring.skip(id, found.first, last);
             base.table.append_unavailable(
                 io,

@@ -59,7 +59,7 @@ pub(super) fn keyring_for<'a>(io: &Io, base: &'a mut Base, id: ConversationId) -
 
 /// Tells the keys whether a conversation has queued posts.
 pub(super) fn note_queue(base: &mut Base, id: ConversationId) {
-    let has_posts = base.table.get(id).filter(|_| base.table.opens(id)).map(|conv| conv.outbox.queued() > 0);
+    let has_posts = if base.table.opens(id) { base.table.get(id).map(|conv| conv.outbox.queued() > 0) } else { None };
     if let Some((has_posts, keyring)) = has_posts.zip(base.table.keyring_mut()) {
         keyring.note_queue(id, has_posts);
     }

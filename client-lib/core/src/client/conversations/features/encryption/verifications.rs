@@ -69,7 +69,8 @@ impl Sharing {
         let works = base.exchange.session().is_some() && base.table.encryption_status() == EncryptionStatus::On;
         self.answer_calls(io, if works { io.now_ms() } else { u64::MAX });
         self.has_action &= works;
-        let Some(keyring) = base.table.keyring_mut().filter(|_| works) else { return self.begin_again() };
+        let keyring = if works { base.table.keyring_mut() } else { None };
+        let Some(keyring) = keyring else { return self.begin_again() };
         if std::mem::take(&mut keyring.actions.are_unshared) {
             self.has_action = true;
             self.begin_again();
