@@ -4,9 +4,8 @@
 
 use std::path::Path;
 
-use rove_client_core::storage::fact::Fact;
 use rove_client_core::storage::key::Key;
-use rove_client_core::storage::store::AccountRow;
+use rove_client_core::storage::store::{AccountRow, Fact};
 use rove_protocol::wire::Wire as _;
 use rusqlite::Connection;
 

@@ -4,7 +4,7 @@
 
 use rove_client::ids::Seq;
 use rove_client::{Content, Conversation, TimelineItem};
-use rove_client_core::storage::fact::Fact;
+use rove_client_core::storage::store::Fact;
 use rove_protocol::registry::PostExtension;
 use rove_tests::people::{PASSWORD, sign_up};
 use rove_tests::talk::{say, wait_for_events};

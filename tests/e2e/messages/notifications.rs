@@ -12,7 +12,7 @@ use std::process::Stdio;
 
 use rove_client::registry::ErrorCode;
 use rove_client::{Client, Error, Notice, Notifications, Options, StoreLocation};
-use rove_client_core::storage::fact::Fact;
+use rove_client_core::storage::store::Fact;
 use rove_protocol::ids::{AccountId, DeviceId};
 use rove_tests::people::PASSWORD;
 use rove_tests::raw::{Credentials, Raw};

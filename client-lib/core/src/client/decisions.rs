@@ -6,7 +6,7 @@ use super::conversations::Table;
 use super::io::Io;
 use super::{Answer, CallId, Client};
 use crate::encryption::{PublicKey, Siblings};
-use crate::storage::fact::Fact;
+use crate::storage::store::Fact;
 
 pub(crate) fn is_checking_devices(client: &Client) -> bool {
     client.account.is_checking_devices()

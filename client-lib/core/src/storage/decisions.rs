@@ -15,7 +15,7 @@ const REMOVED_DEVICES: usize = 256;
 /// Limit of the leaves of a removed device. It has several only if its store was copied.
 const LEAVES_PER_DEVICE: usize = 16;
 
-/// The decisions of a device. Each field is a [`Fact`](super::fact::Fact).
+/// The decisions of a device. Each field is a [`Fact`](super::store::Fact).
 #[derive(Debug, Clone, Default)]
 pub struct Decisions {
     pub(crate) devices: RemovedDevices,

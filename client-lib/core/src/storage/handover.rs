@@ -18,8 +18,7 @@ use crate::connection::pins::decode;
 use crate::encryption::{IS_BUILT, with_former_device};
 use crate::error::Error;
 use crate::risk::Risk;
-use crate::storage::fact::Fact;
-use crate::storage::store::{AccountRow, Change, Loaded, OutboxRow};
+use crate::storage::store::{AccountRow, Change, Fact, Loaded, OutboxRow};
 
 const ONLY_COPY: &str = "This device has encrypted or unsent messages of an account that was logged out, which \
     another account would delete. Log in as that account to keep them.";

@@ -63,7 +63,7 @@ keys! {
     12 => Expiring(id: ConversationId, seq: Seq),
     /// A row of the keyring, or a lost message. An old value must not stay readable on the disk.
     13 => Encryption(name: Bytes),
-    /// The number of a [`Fact`](super::fact::Fact).
+    /// The number of a [`Fact`](super::store::Fact).
     15 => Fact(number: u8),
     32 => Event(id: ConversationId, seq: Seq),
     /// A copy of an event under its [`target`](crate::messages::timeline::target), so that one scan

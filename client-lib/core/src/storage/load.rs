@@ -4,10 +4,9 @@ use bytes::Bytes;
 use rove_protocol::error::DecodeError;
 use rove_protocol::wire::{Reader, Wire};
 
-use super::fact::Fact;
 use super::key::Key;
 use super::map::{EventPages, Order, OrderedMap, Row, after, damaged};
-use super::store::{Loaded, OutboxRow};
+use super::store::{Fact, Loaded, OutboxRow};
 use crate::error::Error;
 
 impl Loaded {

@@ -5,15 +5,14 @@
 //!
 //! | module | contents |
 //! |---|---|
-//! | [`store`] | the rows, and the changes that a client asks for |
-//! | [`key`], [`fact`], `rows`, `record` | the keys, and the encoding of the values |
+//! | [`store`] | the rows, the facts, and the changes that a client asks for |
+//! | [`key`], `rows`, `record` | the keys, and the encoding of the values |
 //! | [`map`] | the traits of a platform, and the reads |
 //! | `write`, `load` | the puts and deletes of each change, and the rows of a start |
 //! | [`released`] | the migration from release 0.1.2 |
 
 pub(crate) mod comparison;
 pub(crate) mod decisions;
-pub mod fact;
 pub mod handover;
 pub mod key;
 mod load;

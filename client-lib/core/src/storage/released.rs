@@ -8,10 +8,9 @@ use rove_protocol::ids::{MessageId, PartitionId};
 use rove_protocol::registry::Setting;
 use rove_protocol::wire::{Reader, Wire};
 
-use super::fact::Fact;
 use super::key::Key;
 use super::map::{Transaction, damaged};
-use super::store::{Change, ConversationRow, Loaded};
+use super::store::{Change, ConversationRow, Fact, Loaded};
 use crate::clock::StoredClock;
 use crate::error::Error;
 use crate::outbox::{self, Draft};

@@ -7,10 +7,9 @@ use rove_protocol::ids::{AccountId, ConversationId, PostNo, Seq};
 use rove_protocol::message::{Body as _, Event};
 use rove_protocol::wire::Wire as _;
 
-use super::fact::Fact;
 use super::key::{Key, WHOLE_LOG};
 use super::map::{EventPages, Order, Transaction, references};
-use super::store::{Change, RESTORE};
+use super::store::{Change, Fact, RESTORE};
 use crate::error::Error;
 use crate::messages::erasure::Erasure;
 use crate::messages::timeline::target;

@@ -3,8 +3,7 @@
 use proptest::prelude::*;
 use rove_client_core::client::{Action, Command, ConnectionId, Early, Event};
 use rove_client_core::connection::carriers::{Carriers, MAX_NETWORKS, QUIC_RETRY_MS};
-use rove_client_core::storage::fact::Fact;
-use rove_client_core::storage::store::{Change, Loaded};
+use rove_client_core::storage::store::{Change, Fact, Loaded};
 use rove_client_core::types::Carrier::{self, Quic, WebSocket};
 use rove_client_core::types::ConnectionState;
 use rove_protocol::message::{ControlUp, GoAway, HeartbeatAck, Message};

@@ -5,7 +5,7 @@ use rove_client_core::clock::StoredClock;
 use rove_client_core::feed::timeline::End;
 use rove_client_core::storage::store::{Change, ConversationRow, Loaded};
 use rove_protocol::extension::Extensions;
-use rove_protocol::ids::{MessageId, Seq};
+use rove_protocol::ids::Seq;
 use rove_protocol::message::{Event, Welcome};
 use rove_protocol::registry::{EventKind, PostExtension, Setting, StreamType};
 

@@ -1,8 +1,7 @@
 //! An inbox that the server closes, and entries that overtake other streams.
 
 use rove_client_core::client::{Action, Command, Event};
-use rove_client_core::storage::fact::Fact;
-use rove_client_core::storage::store::{Change, Loaded};
+use rove_client_core::storage::store::{Change, Fact, Loaded};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, MessageId, PartitionId, Seq};
 use rove_protocol::message::{Closed, InboxLine, InboxSynced};

@@ -3,7 +3,7 @@
 use rove_client_core::client::{Answer, BackendView, Command, Event, ItemChange, Shows};
 use rove_client_core::feed::timeline::End;
 use rove_client_core::messages::timeline::ItemId;
-use rove_client_core::outbox::{self, Delivery, Draft, PostState};
+use rove_client_core::outbox::{self, Delivery, Draft};
 use rove_client_core::storage::store::{Change, Loaded, OutboxRow};
 use rove_protocol::extension::Extensions;
 use rove_protocol::ids::{AccountId, DeviceId, MessageId, PostNo, Seq, WriterId};

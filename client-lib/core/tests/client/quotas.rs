@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 use rove_client_core::client::{Action, Command};
-use rove_client_core::outbox::{Change, Draft, Effects, Item, LocalId, Outbox, PostState};
+use rove_client_core::outbox::{Change, Draft, Effects, Item, LocalId, Outbox};
 use rove_protocol::ids::{MessageId, PostNo, PostTag, Seq, WriterId};
 use rove_protocol::message::{ConversationUp, Event, Post, Posted, Refused};
 use rove_protocol::registry::{ErrorCode, EventKind, StreamType};

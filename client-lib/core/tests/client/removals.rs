@@ -1,9 +1,8 @@
 //! Removed devices after a restore.
 
-use bytes::Bytes;
 use rove_client_core::client::{Answer, Command, Event, PasswordChange};
 use rove_client_core::storage::memory::MemoryStore;
-use rove_client_core::storage::store::{Change, Loaded};
+use rove_client_core::storage::store::Loaded;
 use rove_protocol::ids::DeviceId;
 use rove_protocol::message::Restore;
 use rove_protocol::registry::{ErrorCode, StreamType};

@@ -52,7 +52,16 @@ impl Disk {
 
     /// Leaves out the nodes, so that each start connects to the same one.
     pub(crate) fn load(&self) -> Loaded {
-        Loaded { nodes: Vec::new(), ..self.0.load().unwrap() }
+        let loaded = self.0.load().unwrap();
+        // The store has no account, for which it could count.
+        let unread = loaded.conversations.iter().map(|row| (row.id, row.counted().0)).collect();
+        Loaded { nodes: Vec::new(), unread, ..loaded }
+    }
+
+    /// Returns the ids of the stored events.
+    pub(crate) fn ids(&self, id: ConversationId) -> Vec<MessageId> {
+        let Rows::Events(rows) = self.read(id, Query::After(Seq(0), usize::MAX)) else { panic!("no events") };
+        rows.into_iter().map(|(_, encoded)| LogEvent::decode_body(encoded).unwrap().message_id).collect()
     }
 }
 

@@ -6,7 +6,7 @@ use rove_client_core::compose::{Message, PostOptions};
 use rove_client_core::messages::format::SpanKind;
 use rove_client_core::storage::store::{AccountRow, AppInfo, Loaded, NameRow};
 use rove_client_core::types::AccountInfo;
-use rove_protocol::ids::{AccountId, MessageId};
+use rove_protocol::ids::AccountId;
 use rove_protocol::message::{
     AccountRef, Accounts, Body as _, ControlUp, Event as LogEvent, FindUsers, Profile, ProfileExtras, Profiles,
 };

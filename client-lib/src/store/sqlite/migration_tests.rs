@@ -42,6 +42,15 @@ fn copy(fixture: &Path) -> (tempfile::TempDir, PathBuf) {
     (folder, path)
 }
 
+/// No fixture has version 3, so this takes the last step back from the oldest one.
+fn store_of_version_3() -> (tempfile::TempDir, PathBuf) {
+    let (folder, path) = copy(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fixtures/2026-12/client/alice.db"));
+    let back = "ALTER TABLE conversations DROP COLUMN unheld; ALTER TABLE conversations DROP COLUMN mentions;
+                ALTER TABLE conversations DROP COLUMN notify; PRAGMA user_version = 3";
+    Connection::open(&path).unwrap().execute_batch(back).unwrap();
+    (folder, path)
+}
+
 fn version_and_records(path: &Path) -> (i64, Records) {
     let connection = Connection::open(path).unwrap();
     assert_eq!(connection.query_row("PRAGMA integrity_check", [], |row| row.get(0)), Ok("ok".to_owned()));
@@ -56,7 +65,7 @@ fn assert_whole(path: &Path, version: i64, before: &Records, fixture: &Path) {
     let after = columns::of_client(&connection);
     for (table, rows) in before {
         // The first search builds the index again, and the server sends the inbox again.
-        if (table == "client/texts" && version < 14) || (table == "client/inbox" && version == 3) {
+        if (table == "client/texts" && version < 14) || (table == "client/inbox" && version < 13) {
             continue;
         }
         for old in rows {
@@ -85,7 +94,8 @@ fn a_migration_survives_a_kill_and_a_failed_write_at_any_point() {
         std::process::exit(connect(path.as_ref()).map(std::mem::forget).map_or(3, |()| 0));
     }
     let mut versions = BTreeSet::new();
-    for fixture in all_stores() {
+    let (_oldest, version_3) = store_of_version_3();
+    for fixture in all_stores().into_iter().chain([version_3]) {
         let (_original, path) = copy(&fixture);
         let (version, before) = version_and_records(&path);
         versions.insert(version);
@@ -107,7 +117,7 @@ fn a_migration_survives_a_kill_and_a_failed_write_at_any_point() {
         }
         assert!(interruptions >= 4 || version == schema::VERSION, "{}: {interruptions}", fixture.display());
     }
-    assert!(versions.is_superset(&[3, 13, 14, 16, 17].into()), "{versions:?}");
+    assert!(versions.is_superset(&[3, 4, 13, 14, 16, 17].into()), "{versions:?}");
 }
 
 #[cfg(feature = "encryption")]

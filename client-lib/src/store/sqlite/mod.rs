@@ -5,7 +5,8 @@ mod first_page;
 mod keys;
 mod load;
 mod map;
-#[cfg(all(test, unix))]
+#[cfg(test)]
+#[cfg(unix)]
 mod migration_tests;
 #[cfg(feature = "encryption")]
 mod peek;

@@ -40,12 +40,16 @@ CREATE INDEX handle_looks ON names (handle_look);
 CREATE INDEX name_looks ON names (name_look);
 ";
 
-/// Migrates version 3 to 13. Without inbox cursors, the server sends all entries again, and they
-/// fill the new columns.
+/// Migrates version 3 to 4.
 const FROM_3: &str = "
 ALTER TABLE conversations ADD COLUMN unheld INTEGER;
 ALTER TABLE conversations ADD COLUMN mentions BLOB NOT NULL DEFAULT x'';
 ALTER TABLE conversations ADD COLUMN notify BLOB NOT NULL DEFAULT x'';
+";
+
+/// Migrates version 4 to 13. Without inbox cursors, the server sends all entries again, and they
+/// fill the new columns.
+const FROM_4: &str = "
 ALTER TABLE conversations ADD COLUMN draft TEXT NOT NULL DEFAULT '';
 ALTER TABLE conversations ADD COLUMN read_sent INTEGER NOT NULL DEFAULT 0;
 ALTER TABLE conversations ADD COLUMN known_seq INTEGER NOT NULL DEFAULT 0;
@@ -104,7 +108,8 @@ pub(super) fn migrate(connection: &mut Connection) -> Result<(), Error> {
     let found = version(connection)?;
     let steps: &[&str] = match found {
         0 => &[LOG, ROWS, FROM_13, TEXTS, KEYS],
-        3 => &[FROM_3, FROM_13, TEXTS, KEYS, FROM_14, FROM_16],
+        3 => &[FROM_3, FROM_4, FROM_13, TEXTS, KEYS, FROM_14, FROM_16],
+        4 => &[FROM_4, FROM_13, TEXTS, KEYS, FROM_14, FROM_16],
         13 => &[FROM_13, TEXTS, KEYS, FROM_14, FROM_16],
         14 => &[FROM_14, FROM_16],
         16 => &[FROM_16],
@@ -114,7 +119,7 @@ pub(super) fn migrate(connection: &mut Connection) -> Result<(), Error> {
     };
     let transaction = connection.transaction().map_err(failed)?;
     transaction.execute_batch(&steps.concat()).map_err(failed)?;
-    if found == 3 {
+    if steps.contains(&FROM_4) {
         index_extensions(&transaction).map_err(failed)?;
     }
     if found > 0 {

@@ -11,7 +11,7 @@ use crate::client::io::{AccountEvent, Io, Output};
 use crate::client::{Answer, CallId};
 use crate::error::Error;
 use crate::storage::decisions::{CheckedDevices, KnownDevices};
-use crate::storage::fact::Fact;
+use crate::storage::store::Fact;
 use crate::types::DeviceDetails;
 
 /// A day: a script that connects every minute rarely pays for the request.

@@ -30,8 +30,7 @@ use crate::error::Error;
 use crate::messages::timeline::{ItemId, LocalId};
 use crate::outbox;
 use crate::small;
-use crate::storage::fact::Fact;
-use crate::storage::store::{AccountRow, Change, ConversationRow};
+use crate::storage::store::{AccountRow, Change, ConversationRow, Fact};
 
 /// Limit of event bytes that wait for the disk: some seconds of a slow disk. Above it, streams are
 /// no longer read.

@@ -18,7 +18,7 @@ use crate::client::io::Io;
 use crate::client::{Action, ConnectionId};
 use crate::connection::carriers::{Carriers, HEAD_START_MS};
 use crate::connection::heartbeat::TRY_OTHERS_MS;
-use crate::storage::fact::Fact;
+use crate::storage::store::Fact;
 use crate::types::{Carrier, ConnectionState};
 
 /// The head start from the handshake to `Welcome`. A busy server is more likely than a network that

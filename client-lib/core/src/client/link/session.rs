@@ -18,8 +18,7 @@ use crate::client::{Action, Answer, CallId, ConnectionId, Early, TraceEvent};
 use crate::connection::nodes::Attempt;
 use crate::connection::pins::{PinChange, pins_of};
 use crate::error::Outage;
-use crate::storage::fact::Fact;
-use crate::storage::store::AccountRow;
+use crate::storage::store::{AccountRow, Fact};
 use crate::types::{Carrier, ConnectionState};
 
 /// The lowest minor version of a server that the client works with: that of release 0.1.2. Older

@@ -4,6 +4,7 @@ use proptest::prelude::*;
 use rove_client_core::messages::erasure::Erasure;
 use rove_client_core::messages::search::Part;
 use rove_client_core::storage::map::{Query as Read, Rows};
+use rove_client_core::storage::memory::MemoryStore;
 use rove_client_core::storage::store::{AppInfo, Change, NameRow};
 use rove_client_core::types::AccountInfo;
 use rove_protocol::extension::Extensions;
@@ -64,7 +65,7 @@ fn released(fixture: &str, events: &[Change]) -> tempfile::TempDir {
     folder
 }
 
-const VERSION_3: &str = "2026-12";
+const VERSION_4: &str = "2026-12";
 const VERSION_13: &str = "5a9476a/cluster";
 
 fn read(store: &SqliteStore, room: u8, query: Read) -> Vec<(Seq, Bytes)> {
@@ -174,7 +175,7 @@ fn the_texts_of_an_erased_account_leave_the_log_and_the_index() {
 
 #[test]
 fn messages_of_a_store_from_before_the_index_are_found() {
-    let folder = released(VERSION_3, &[event(1, 1, EventKind::Message, 0, "old")]);
+    let folder = released(VERSION_4, &[event(1, 1, EventKind::Message, 0, "old")]);
     let (store, _) = SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16]), Extent::Whole).unwrap();
     assert_eq!(find(&store, &Wanted::new("old")), [(1, 1)]);
 }
@@ -186,7 +187,7 @@ fn replies_and_expiries_of_an_older_store_are_indexed() {
         let extensions = Extensions::default().with_thread(Some(Seq(1))).with_expiry(Some(5));
         *encoded = Event { extensions, ..Event::decode_body(encoded.clone()).unwrap() }.encode_body().into();
     }
-    let folder = released(VERSION_3, &[reply]);
+    let folder = released(VERSION_4, &[reply]);
     let (store, loaded) =
         SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16]), Extent::Whole).unwrap();
     assert_eq!(loaded.expiring, [(5_000, id(1), Seq(3))].into());
@@ -220,8 +221,8 @@ fn files_are_found_by_caption_and_name_until_their_key_is_erased() {
 }
 
 #[test]
-fn a_store_of_version_3_gets_avatars_and_finds_its_files() {
-    let folder = released(VERSION_3, &[with_file(event(1, 1, EventKind::Message, 0, ""))]);
+fn a_store_of_version_4_gets_avatars_and_finds_its_files() {
+    let folder = released(VERSION_4, &[with_file(event(1, 1, EventKind::Message, 0, ""))]);
     let open = || SqliteStore::open(&folder.path().join("a.db"), None, WriterId([1; 16]), Extent::Whole).unwrap();
     let (store, _) = open();
     assert_eq!(find(&store, &Wanted::new("lease")), [(1, 1)]);
@@ -319,6 +320,82 @@ proptest! {
             let matches = (1_u32..61).zip(&texts).rev().filter(|(_, text)| query.matches(text));
             let matching: Vec<(u8, u64)> = matches.map(|(seq, _)| (1, seq.into())).collect();
             prop_assert_eq!(find(&store, &Wanted { limit: 60, ..Wanted::new(&typed) }), matching, "{:?}", typed);
+        }
+    }
+}
+
+/// Returns the word that only the event of this step has. The index shortens equal beginnings.
+fn word(step: usize) -> String {
+    format!("{step:03}kumquat{step:03}")
+}
+
+/// Returns the changes for the next event of a log, or for a loss of its end.
+fn changes_of_step(step: usize, action: u8, room: u8, earlier: u64, last: &mut u64) -> Vec<Change> {
+    let conversation = id(room);
+    let target = 1 + earlier % (*last).max(1);
+    let erase = |erasure| Change::Erase { conversation, erasure };
+    *last += 1;
+    match action {
+        0..4 if *last > 1 => {
+            let edit = event(room, *last, EventKind::Edit, target, &word(step));
+            let Change::Event { encoded, .. } = &edit else { unreachable!() };
+            let erasure = Erasure::Edit(Box::new(Event::decode_body(encoded.clone()).unwrap()));
+            vec![edit, erase(erasure)]
+        }
+        4..6 if *last > 1 => {
+            vec![event(room, *last, EventKind::Deletion, target, ""), erase(Erasure::Deleted(Seq(target)))]
+        }
+        6 => {
+            *last = target - 1;
+            vec![Change::Remove { conversation, from: Seq(target), to: Seq(u64::MAX) }]
+        }
+        7 => vec![
+            event(room, *last, EventKind::Void, 0, ""),
+            erase(Erasure::Purged { until: Seq(target), hides: false }),
+        ],
+        _ => vec![event(room, *last, EventKind::Message, 0, &word(step))],
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(24))]
+
+    #[test]
+    fn the_tables_follow_the_map_of_the_core_and_keep_no_erased_word(
+        steps in prop::collection::vec((0_u8..16, 1_u8..3, any::<u64>(), any::<bool>()), 60),
+    ) {
+        let (folder, store) = store();
+        let mut model = MemoryStore::default();
+        let mut lasts = [0; 3];
+        let mut batch = Vec::new();
+        for (step, &(action, room, earlier, commits)) in steps.iter().enumerate() {
+            batch.extend(changes_of_step(step, action, room, earlier, &mut lasts[usize::from(room)]));
+            if commits || step + 1 == steps.len() {
+                store.write(&batch).unwrap();
+                batch.drain(..).try_for_each(|change| model.write(&change)).unwrap();
+            }
+        }
+        let mut texts = Vec::new();
+        for room in [1, 2] {
+            for query in [Read::After(Seq(0), 99), Read::Before(Seq(9), 4), Read::Referring(Seq(2), Seq(9))] {
+                let expected = model.read(id(room), query);
+                prop_assert_eq!(format!("{:?}", store.read(id(room), query)), format!("{expected:?}"));
+            }
+            let rows = read(&store, room, Read::After(Seq(0), 99)).into_iter();
+            let events: Vec<_> = rows.map(|(_, event)| Event::decode_body(event).unwrap()).collect();
+            for message in events.iter().filter(|event| event.kind == EventKind::Message) {
+                let changes: Vec<_> = events.iter().filter(|event| event.refers_to == message.seq).cloned().collect();
+                texts.extend(text_of(message, &changes).map(|text| (text, (room, message.seq.0))));
+            }
+        }
+        prop_assert!(store.scrub().unwrap());
+        let files = ["a.db", "a.db-wal"].map(|name| std::fs::read(folder.path().join(name)).unwrap()).concat();
+        let files = String::from_utf8_lossy(&files);
+        for word in (0..steps.len()).map(word) {
+            let expected: Vec<_> = texts.iter().filter(|(text, _)| *text == word).map(|(_, place)| *place).collect();
+            prop_assert_eq!(find(&store, &Wanted::new(&word)), expected);
+            let is_stored = model.0.values().any(|value| String::from_utf8_lossy(value).contains(&word));
+            prop_assert_eq!(files.contains(&word[3..]), is_stored, "{}", word);
         }
     }
 }

@@ -11,11 +11,10 @@ mod tests;
 use bytes::Bytes;
 use rove_client_core::client::{Query, Rows};
 use rove_client_core::error::Error;
-use rove_client_core::storage::fact::Fact;
 use rove_client_core::storage::key::Key;
 use rove_client_core::storage::map::{Order, damaged};
 use rove_client_core::storage::released;
-use rove_client_core::storage::store::{Change, Loaded};
+use rove_client_core::storage::store::{Change, Fact, Loaded};
 use rove_protocol::ids::{ConversationId, Seq, WriterId};
 use rove_protocol::wire::Wire as _;
 

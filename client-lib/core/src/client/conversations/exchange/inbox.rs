@@ -12,8 +12,7 @@ use crate::client::conversations::table::{Changed, Conversation, Table};
 use crate::client::io::{Io, Kind};
 use crate::client::{Action, ConnectionId, StreamId};
 use crate::conversation::inbox::InboxCursors;
-use crate::storage::fact::Fact;
-use crate::storage::store::Change;
+use crate::storage::store::{Change, Fact};
 
 /// The shortest wait before an inbox is opened again that the server has closed. It doubles each
 /// time.

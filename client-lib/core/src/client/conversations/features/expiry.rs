@@ -11,7 +11,7 @@ use crate::client::conversations::table::expiring::{self, NextExpiry};
 use crate::client::conversations::table::{Changed, Concern, timer};
 use crate::client::io::Io;
 use crate::outbox::{Effects, Outcome, RefusedTimers};
-use crate::storage::fact::Fact;
+use crate::storage::store::Fact;
 
 /// The longest wait for an expiry. After 1 h the client looks at the clock again, which the user
 /// may have set.

@@ -5,7 +5,7 @@ use rove_protocol::ids::{AccountId, ConversationId};
 use crate::client::conversations::base::Base;
 use crate::client::io::Io;
 use crate::conversation::consent::Standing;
-use crate::storage::fact::Fact;
+use crate::storage::store::Fact;
 
 fn store(io: &mut Io) {
     io.write_fact(Fact::DoubtedBlocks(io.decisions.blocks.clone()));

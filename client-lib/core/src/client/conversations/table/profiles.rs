@@ -16,8 +16,7 @@ use crate::client::Action;
 use crate::client::io::Io;
 use crate::files::AvatarId;
 use crate::small;
-use crate::storage::fact::Fact;
-use crate::storage::store::{AppInfo, Change, NameRow};
+use crate::storage::store::{AppInfo, Change, Fact, NameRow};
 use crate::types::{AccountInfo, Profile, is_generated_handle};
 
 /// How long a name is used before it is requested again. With 1 h, a group of 100 active members
