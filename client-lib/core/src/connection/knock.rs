@@ -184,7 +184,8 @@ mod tests {
     #[test]
     fn only_the_first_answer_after_a_lost_knock_ends_the_outage() {
         let mut knocks = Knocks::default();
-        let (_, (second, now_ms)) = (next(&mut knocks), next(&mut knocks));
+        next(&mut knocks);
+        let (second, now_ms) = next(&mut knocks);
         assert!(knocks.is_in_tunnel(now_ms));
         assert_eq!(
             (knocks.answered(second, "a", false, now_ms, 0), knocks.answered(second, "a", false, now_ms, 0)),

@@ -160,23 +160,24 @@ mod tests {
     }
 
     proptest! {
-        /// I5: no gaps, never back, never past the received events.
-        #[test]
-        fn the_range_never_has_a_gap(
-            arrivals in prop::collection::vec((1u64..40, 0u64..5), 0..200),
-        ) {
-            let mut held = Held::default();
-            let mut have = std::collections::BTreeSet::new();
-            for (from, extra) in arrivals {
-                let before = held.cursor;
-                let (from, to) = (Seq(from), Seq(from + extra));
-                if held.unavailable(from, to) == Arrival::Append {
-                    have.extend((from.0..=to.0).filter(|seq| *seq > before.0));
+            /// I5: no gaps, never back, never past the received events.
+            #[test]
+            fn the_range_never_has_a_gap(
+                arrivals in prop::collection::vec((1u64..40, 0u64..5), 0..200),
+            ) {
+                let mut held = Held::default();
+                let mut have = std::collections::BTreeSet::new();
+                for (from, extra) in arrivals {
+                    let before = held.cursor;
+                    let to = Seq(from + extra);
+    let from = Seq(from);
+                    if held.unavailable(from, to) == Arrival::Append {
+                        have.extend((from.0..=to.0).filter(|seq| *seq > before.0));
+                    }
+                    prop_assert!(held.cursor >= before);
+                    prop_assert!(held.head >= held.cursor);
+                    prop_assert!(have.iter().copied().eq(1..=held.cursor.0));
                 }
-                prop_assert!(held.cursor >= before);
-                prop_assert!(held.head >= held.cursor);
-                prop_assert!(have.iter().copied().eq(1..=held.cursor.0));
             }
         }
-    }
 }

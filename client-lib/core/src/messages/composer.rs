@@ -1,7 +1,7 @@
 //! The rules of the field in which a user writes: replies, edits, sending, and when to save.
 //!
 //! JavaScript has no synchronous access to this code, which runs on another thread. `writing.ts` of
-//! the React hooks repeats the changes of the draft, and both pass `composer/cases.json`.
+//! the screen models repeats the changes of the draft, and both pass `composer/cases.json`.
 
 use std::collections::VecDeque;
 use std::mem::take;

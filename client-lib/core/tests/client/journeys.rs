@@ -98,8 +98,10 @@ impl World {
 
     /// Returns whether a packet of the client arrives. It moves a native connection of QUIC.
     fn reaches(&mut self, id: ConnectionId) -> bool {
-        let is_up = self.present_outage().is_none();
-        let Some(flow) = self.flows.get_mut(&id).filter(|_| is_up) else { return false };
+        if self.present_outage().is_some() {
+            return false;
+        }
+        let Some(flow) = self.flows.get_mut(&id) else { return false };
         if flow.carrier == Quic && !self.kind.0 {
             flow.network = self.network;
         }

@@ -215,8 +215,11 @@ impl World {
 
     /// Sends new events and inbox entries. Returns whether there were any.
     fn publish(&mut self) -> bool {
+        if self.is_silent {
+            return false;
+        }
         let mut frames = Vec::new();
-        for (stream, open) in self.streams.iter_mut().filter(|_| !self.is_silent) {
+        for (stream, open) in &mut self.streams {
             for event in self.cluster.logs[&open.conversation].iter().filter(|event| event.seq > open.after) {
                 frames.push((*stream, event.clone()));
             }
@@ -225,7 +228,7 @@ impl World {
         for (stream, event) in &frames {
             self.send(*stream, event);
         }
-        (!self.is_silent && self.list(false)) || !frames.is_empty()
+        self.list(false) || !frames.is_empty()
     }
 
     fn list(&mut self, is_first: bool) -> bool {

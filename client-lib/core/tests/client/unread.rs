@@ -42,7 +42,9 @@ fn logs() -> impl Strategy<Value = Vec<Event>> {
     prop::collection::vec(one, usize::try_from(HEAD).unwrap()).prop_map(|all| {
         let mut log: Vec<Event> = Vec::new();
         for (seq, (kind, author, account, extra)) in (1..).zip(all) {
-            if let Some(last) = log.last_mut().filter(|_| kind == EventKind::Deletion) {
+            if let Some(last) = log.last_mut()
+                && kind == EventKind::Deletion
+            {
                 *last = last.erased().unwrap_or_else(|| last.clone());
             }
             let mentions = vec![AccountRef { account }].into();

@@ -83,7 +83,10 @@ impl Path {
             queue_ms: pick(rng, &[2_000, 4_000, 8_000]),
             has_udp: pick(rng, &[false, true]),
             tcp: pick(rng, &[Tcp::Open, Tcp::Open, Tcp::Proxy, Tcp::Silent, Tcp::Closed, Tcp::Portal, status]),
-            dead: Some(pick(rng, NODES)).filter(|_| nodes > 1 && rng.next_u32().is_multiple_of(4)),
+            dead: {
+                let node = pick(rng, NODES);
+                (nodes > 1 && rng.next_u32().is_multiple_of(4)).then_some(node)
+            },
         }
     }
 }

@@ -115,7 +115,8 @@ impl World {
         let passes = self.passes(&flow.node, flow.carrier);
         if flow.network == self.network
             && (passes || direction == UP)
-            && let Some(at_ms) = self.travel(direction, bytes).filter(|_| passes)
+            && let Some(at_ms) = self.travel(direction, bytes)
+            && passes
         {
             self.at(at_ms, arrival);
         }
@@ -194,7 +195,10 @@ impl World {
         let (network, channels) = (self.network, [Channel::new(), Channel::new()]);
         let flow = Flow { node, carrier, network, channels, has_hello: false, is_replaced: false, room: None };
         self.flows.insert(connection, flow);
-        let Some(outage) = outage.filter(|_| carrier == WebSocket) else { return self.shake(connection, 0) };
+        let Some(outage) = outage else { return self.shake(connection, 0) };
+        if carrier != WebSocket {
+            return self.shake(connection, 0);
+        }
         let lost = Event::ConnectionLost { connection, code: ErrorCode::Unavailable, by_peer: false };
         for event in [Event::Outage { connection, outage }, lost] {
             self.at(self.shell.now_ms + 20, Arrival::Item(connection, Item::Event(event)));
@@ -277,7 +281,9 @@ impl World {
             return self.at(self.shell.now_ms + 5, Arrival::Event(answer));
         }
         let arrival_ms = self.travel(UP, if carrier == Quic { PACKET } else { 100 });
-        if let Some(at_ms) = arrival_ms.filter(|_| self.passes(node, carrier)) {
+        if let Some(at_ms) = arrival_ms
+            && self.passes(node, carrier)
+        {
             self.at(at_ms, Arrival::Knock(answer, self.shell.now_ms + KNOCK_MS));
         }
     }

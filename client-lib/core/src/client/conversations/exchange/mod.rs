@@ -23,8 +23,8 @@ use std::collections::BTreeMap;
 
 use rove_protocol::ids::{ConversationId, MessageId, PartitionId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{Body as _, CreateDirect, Fetch, Limits};
-use rove_protocol::registry::{ConversationKind, ErrorCode, Method};
+use rove_protocol::message::{CreateDirect, Fetch, Limits};
+use rove_protocol::registry::{ConversationKind, ErrorCode};
 
 use super::table::{Conversation, Table, deleted};
 use crate::client::io::{Io, LinkEvent, Session};
@@ -180,13 +180,14 @@ impl Exchange {
         if conv.transit.was_requested || conv.is_dropped() || !conv.is_absent() || !conv.outbox.has_unanswered() {
             return;
         }
-        let (method, body) = match conv.row.kind {
-            ConversationKind::Direct => (Method::CreateDirect, CreateDirect { peer: conv.row.peer }.encode_body()),
-            _ if is_notes => (Method::CreateGroup, create_notes().encode_body()),
+        match conv.row.kind {
+            ConversationKind::Direct => {
+                self.requests.ask(RequestTicket::Create(id), &CreateDirect { peer: conv.row.peer })
+            }
+            _ if is_notes => self.requests.ask(RequestTicket::Create(id), &create_notes()),
             _ => return,
-        };
+        }
         table.transit(id).was_requested = true;
-        self.requests.ask(RequestTicket::Create(id), method, body.into());
     }
 
     /// Selects the conversations that have a stream. Returns those that may send now, or get their

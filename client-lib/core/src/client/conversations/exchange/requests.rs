@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use rove_protocol::ids::RequestId;
 use rove_protocol::limits;
-use rove_protocol::message::{Body as _, Message as _, NewTokens, Request, Response};
+use rove_protocol::message::{Body as _, Message as _, NewTokens, Request, RequestBody, Response};
 use rove_protocol::registry::{ErrorCode, Method};
 
 use super::refusals::timed_out;
@@ -56,19 +56,23 @@ impl Requests {
         self.all.insert(self.last_id, Asked { is_sent: false, ..asked });
     }
 
-    pub(crate) fn ask(&mut self, ticket: RequestTicket, method: Method, body: Bytes) {
+    pub(crate) fn ask<R: RequestBody>(&mut self, ticket: RequestTicket, body: &R) {
+        self.ask_encoded(ticket, R::METHOD, body.encode_body().into());
+    }
+
+    pub(crate) fn ask_encoded(&mut self, ticket: RequestTicket, method: Method, body: Bytes) {
         self.push(Asked { ticket, method, body, not_before_ms: 0, is_sent: false });
     }
 
     /// Asks at a given time, instead of the unsent requests with the same ticket.
-    pub(crate) fn replace(&mut self, ticket: RequestTicket, method: Method, body: Bytes, not_before_ms: u64) {
+    pub(crate) fn replace<R: RequestBody>(&mut self, ticket: RequestTicket, body: &R, not_before_ms: u64) {
         self.all.retain(|_, asked| asked.is_sent || asked.ticket != ticket);
-        self.push(Asked { ticket, method, body, not_before_ms, is_sent: false });
+        self.push(Asked { ticket, method: R::METHOD, body: body.encode_body().into(), not_before_ms, is_sent: false });
     }
 
     /// Makes the request of a command.
     pub(crate) fn call(&mut self, io: &Io, call: CallId, method: Method, body: Bytes) {
-        self.ask(RequestTicket::Call(call, io.now_ms() + PATIENCE_MS), method, body);
+        self.ask_encoded(RequestTicket::Call(call, io.now_ms() + PATIENCE_MS), method, body);
     }
 
     pub(crate) fn request_tokens(&mut self, io: &mut Io) {

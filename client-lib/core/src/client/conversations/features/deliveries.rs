@@ -9,8 +9,7 @@ use std::collections::BTreeMap;
 
 use rove_protocol::ids::{ConversationId, MessageId, Seq};
 use rove_protocol::limits;
-use rove_protocol::message::{Body as _, Delivered, MarkDelivered};
-use rove_protocol::registry::Method;
+use rove_protocol::message::{Delivered, MarkDelivered};
 
 use super::Feature;
 use super::loader::{Handle, Loader};
@@ -96,8 +95,8 @@ impl Deliveries {
         }
         if !reports.is_empty() {
             self.not_before_ms = now_ms + REPORT_EVERY_MS;
-            let body = MarkDelivered::new(reports.into()).encode_body();
-            base.exchange.requests.ask(RequestTicket::Delivered, Method::MarkDelivered, body.into());
+            let body = MarkDelivered::new(reports.into());
+            base.exchange.requests.ask(RequestTicket::Delivered, &body);
         }
     }
 

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rove_protocol::ids::{ConversationId, MessageId, Seq};
 use rove_protocol::limits;
 use rove_protocol::message::{self, Body as _, Fetch, GetErasures, JournalCursor, JournalPage, Response};
-use rove_protocol::registry::{ErasureKind, ErrorCode, Method};
+use rove_protocol::registry::{ErasureKind, ErrorCode};
 
 use super::Feature;
 use super::loader::{Handle, Load, Loader};
@@ -113,8 +113,8 @@ impl Erasures {
             progress.is_behind()
         });
         if !self.asked.is_empty() {
-            let body = GetErasures::new(self.asked.clone().into()).encode_body();
-            base.exchange.requests.ask(RequestTicket::Erasures, Method::GetErasures, body.into());
+            let body = GetErasures::new(self.asked.clone().into());
+            base.exchange.requests.ask(RequestTicket::Erasures, &body);
         }
     }
 

@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 
 use rove_protocol::ids::{AccountId, ConversationId, Seq};
-use rove_protocol::message::{Body as _, ConversationInfo, Event, GetConversation, LineDetails};
-use rove_protocol::registry::{ContentType, ConversationKind, EventKind, Method, NotifyLevel, PostExtension};
+use rove_protocol::message::{ConversationInfo, Event, GetConversation, LineDetails};
+use rove_protocol::registry::{ContentType, ConversationKind, EventKind, NotifyLevel, PostExtension};
 
 use super::Feature;
 use crate::client::conversations::base::Base;
@@ -71,7 +71,7 @@ impl Flags {
             // This device has never opened the group, and inbox entries do not have its size.
             if self.unsized_groups.insert(id, message).is_none() {
                 let get = GetConversation { conversation: id, after: AccountId(0) };
-                base.exchange.requests.ask(RequestTicket::Size(id), Method::GetConversation, get.encode_body().into());
+                base.exchange.requests.ask(RequestTicket::Size(id), &get);
             }
         } else if level.allows(row.member_count, is_mention) {
             base.table.set_flag(io, id, Flag::Archived, 0);

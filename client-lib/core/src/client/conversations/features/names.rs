@@ -4,7 +4,7 @@ use rove_protocol::error::Violation;
 use rove_protocol::ids::AccountId;
 use rove_protocol::limits;
 use rove_protocol::message::{AccountRef, Body as _, GetProfiles, Profiles, Response, Watch};
-use rove_protocol::registry::{ErrorCode, Method};
+use rove_protocol::registry::ErrorCode;
 use rove_protocol::wire::List;
 
 use super::Feature;
@@ -38,8 +38,8 @@ impl Names {
             return;
         }
         self.asked = base.table.profiles_mut().take_nameless(limits::PROFILES_WITH_IDS);
-        let body = GetProfiles { accounts: account_refs(&self.asked) }.encode_body();
-        base.exchange.requests.ask(RequestTicket::Names, Method::GetProfiles, body.into());
+        let body = GetProfiles { accounts: account_refs(&self.asked) };
+        base.exchange.requests.ask(RequestTicket::Names, &body);
     }
 
     pub(crate) fn answered(
@@ -74,16 +74,16 @@ impl Names {
 
 /// Requests the presence of the accounts that the app watches now.
 fn ask_for_presence(base: &mut Base, not_before_ms: u64) {
-    let body = Watch { accounts: account_refs(base.table.profiles_mut().send_watch()) }.encode_body().into();
+    let body = Watch { accounts: account_refs(base.table.profiles_mut().send_watch()) };
     // An older set that was not sent yet would replace this one.
-    base.exchange.requests.replace(RequestTicket::Watch, Method::Watch, body, not_before_ms);
+    base.exchange.requests.replace(RequestTicket::Watch, &body, not_before_ms);
 }
 
 /// Requests stale profiles. One request at a time, so no older answer replaces a newer one.
 fn ask_for_profiles(base: &mut Base) {
     if base.table.profiles().needs_profiles() && !base.exchange.requests.has(RequestTicket::Profiles) {
         let get = GetProfiles { accounts: account_refs(&base.table.profiles_mut().take_stale()) };
-        base.exchange.requests.ask(RequestTicket::Profiles, Method::GetProfiles, get.encode_body().into());
+        base.exchange.requests.ask(RequestTicket::Profiles, &get);
     }
 }
 

@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 
 use rove_protocol::ids::ConversationId;
-use rove_protocol::message::{Body as _, Field, Notify, SetPreferences};
-use rove_protocol::registry::{ErrorCode, Method, Preference};
+use rove_protocol::message::{Field, Notify, SetPreferences};
+use rove_protocol::registry::{ErrorCode, Preference};
 
 use super::Feature;
 use crate::client::conversations::base::Base;
@@ -56,9 +56,9 @@ impl Preferences {
                 self.unsent.remove(&id);
                 continue;
             }
-            let body = SetPreferences { conversation: id, preferences: fields.into() }.encode_body();
+            let body = SetPreferences { conversation: id, preferences: fields.into() };
             self.is_sending = true;
-            return base.exchange.requests.ask(RequestTicket::Preference(id), Method::SetPreferences, body.into());
+            return base.exchange.requests.ask(RequestTicket::Preference(id), &body);
         }
     }
 

@@ -99,7 +99,7 @@ impl Resolving {
             ask_for_handles(base, id, std::mem::take(&mut look_up.handles));
         } else {
             let find = FindUsers::new(user_ids.into_iter().map(UserRef::new).collect());
-            base.exchange.requests.ask(RequestTicket::Mentions(id), Method::FindUsers, find.encode_body().into());
+            base.exchange.requests.ask(RequestTicket::Mentions(id), &find);
         }
         self.0.insert(id, Step::Handles(look_up));
     }
@@ -147,8 +147,7 @@ impl Resolving {
         let accounts = lacking.take(limits::PROFILES_WITH_IDS).map(|account| AccountRef { account }).collect();
         let get = GetProfiles { accounts };
         if !get.accounts.is_empty() {
-            let body = get.encode_body().into();
-            return base.exchange.requests.ask(RequestTicket::Mentions(id), Method::GetProfiles, body);
+            return base.exchange.requests.ask(RequestTicket::Mentions(id), &get);
         }
         for (post, open) in posts {
             finish(io, &mut base.table, id, post, open);
@@ -251,12 +250,12 @@ fn unknown(base: &Base, post: &Item, open: &Unresolved) -> (Vec<String>, Vec<Str
 
 fn ask_for_handles(base: &mut Base, id: ConversationId, handles: Vec<String>) {
     let find = FindAccounts { handles: handles.into_iter().map(|handle| HandleRef { handle }).collect() };
-    base.exchange.requests.ask(RequestTicket::Mentions(id), Method::FindAccounts, find.encode_body().into());
+    base.exchange.requests.ask(RequestTicket::Mentions(id), &find);
 }
 
 fn ask_for_members(base: &mut Base, id: ConversationId, page: usize) {
     let find = PeopleOptions::new(Some(id), page * PAGE, PAGE).request("");
-    base.exchange.requests.ask(RequestTicket::Mentions(id), Method::FindPeople, find.encode_body().into());
+    base.exchange.requests.ask(RequestTicket::Mentions(id), &find);
 }
 
 /// Releases a post. Handles that are still unknown mention nobody.

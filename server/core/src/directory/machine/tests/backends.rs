@@ -6,7 +6,8 @@ use crate::directory::{CodePurpose, Handle, LinkRow, NEVER_MS, NewCode};
 
 impl World {
     fn backend(&mut self, handle: &str) -> AccountId {
-        let (handle, token) = (Handle::parse(handle).unwrap(), token(handle));
+        let token = token(handle);
+        let handle = Handle::parse(handle).unwrap();
         let created = self.run(&DirectoryCommand::CreateBot { handle, name: String::new(), token });
         let DirectoryOutcome::SignedIn { account, .. } = created else { panic!("{created:?}") };
         account

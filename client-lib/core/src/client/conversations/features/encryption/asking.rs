@@ -1,8 +1,7 @@
 //! The requests of the encryption. A fetch of commits takes several.
 
-use bytes::Bytes;
 use rove_protocol::ids::{ConversationId, Seq};
-use rove_protocol::message::{Body, FetchCommit, FindWelcome, GetVerifications};
+use rove_protocol::message::{FetchCommit, FetchWelcome, FindWelcome, GetVerifications, RequestBody};
 use rove_protocol::registry::Method;
 
 use super::Encryption;
@@ -58,20 +57,24 @@ impl Encryption {
         let job = Job::Reading(id, fetch.number);
         let after = fetch.cursor.max(base.table.keyring().map_or(Seq(0), |keyring| keyring.followed(id)));
         let offset = u32::try_from(fetch.record.len()).unwrap_or(u32::MAX);
+        let ask_for_commit = |base: &mut Base, until| {
+            let body = FetchCommit::new(id, after, until, offset);
+            if fetch.method == Method::FetchWelcome {
+                ask_for(base, job, &FetchWelcome(body));
+            } else {
+                ask_for(base, job, &body);
+            }
+        };
         match fetch.goal {
-            Goal::Start => ask_for(base, job, Method::FindWelcome, &FindWelcome::new(id)),
-            Goal::Actions => ask_for(base, job, Method::GetVerifications, &GetVerifications::new()),
-            Goal::Commits(until) => {
-                ask_for(base, job, fetch.method, &FetchCommit::new(id, after, until, offset));
-            }
-            Goal::Epoch(_) => {
-                ask_for(base, job, fetch.method, &FetchCommit::new(id, after, Seq(u64::MAX), offset));
-            }
+            Goal::Start => ask_for(base, job, &FindWelcome::new(id)),
+            Goal::Actions => ask_for(base, job, &GetVerifications::new()),
+            Goal::Commits(until) => ask_for_commit(base, until),
+            Goal::Epoch(_) => ask_for_commit(base, Seq(u64::MAX)),
         }
         self.fetches.insert(id, fetch);
     }
 }
 
-pub(super) fn ask_for(base: &mut Base, job: Job, method: Method, body: &impl Body) {
-    base.exchange.requests.ask(RequestTicket::Encryption(job), method, Bytes::from(body.encode_body()));
+pub(super) fn ask_for(base: &mut Base, job: Job, body: &impl RequestBody) {
+    base.exchange.requests.ask(RequestTicket::Encryption(job), body);
 }

@@ -184,11 +184,11 @@ impl Encryption {
             Step::Idle => {
                 let number = io.next_id();
                 (self.keys.step, self.keys.due_ms) = (Step::Asking(number), u64::MAX);
-                ask_for(base, Job::Keys(number), Method::GetKeys, &GetKeys::new(base.table.me().account));
+                ask_for(base, Job::Keys(number), &GetKeys::new(base.table.me().account));
             }
             Step::Storing(request, change) if keyring.is_stored(*change) => {
                 let number = io.next_id();
-                base.exchange.requests.ask(
+                base.exchange.requests.ask_encoded(
                     RequestTicket::Encryption(Job::Keys(number)),
                     Method::PutKeys,
                     request.clone(),

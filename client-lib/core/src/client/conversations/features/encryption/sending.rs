@@ -11,7 +11,7 @@ use rove_protocol::message::{
     Body as _, ChangeSettings, ClaimKeys, ClaimedKey, ClaimedKeys, CommitPart, ConversationInfo, DeviceRef, Event,
     GetConversation, GetRoster, Post, Response, Roster,
 };
-use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, Method, Setting};
+use rove_protocol::registry::{ConversationKind, ErrorCode, EventKind, Setting};
 
 use super::asking::{Goal, ask_for};
 use super::streams::{keyring_for, may_commit_unasked};
@@ -277,7 +277,7 @@ impl Encryption {
         }
         if is_free && (cares || (posts && base.table.keyring_mut().is_some_and(|keys| keys.must_compare(id, now_ms)))) {
             let job = self.set_step(io, base, id, Step::Roster(None));
-            ask_for(base, job, Method::GetRoster, &GetRoster::new(id, AccountId(0)));
+            ask_for(base, job, &GetRoster::new(id, AccountId(0)));
         }
     }
 
@@ -347,7 +347,7 @@ impl Encryption {
             (Step::Roster(_), ErrorCode::InvalidArgument) if is_direct => {
                 let job = self.set_step(io, base, id, Step::Switching);
                 let changes = vec![Setting::Encrypted.to(&true)].into();
-                ask_for(base, job, Method::ChangeSettings, &ChangeSettings { conversation: id, changes });
+                ask_for(base, job, &ChangeSettings { conversation: id, changes });
             }
             _ => self.give_up_work(io, base, id, code),
         }
@@ -367,7 +367,7 @@ impl Encryption {
             self.give_up_work(io, base, id, ErrorCode::TooManyMembers);
         } else if has_more && let Some(after) = roster.leaves.iter().last().map(|leaf| leaf.account) {
             let job = self.set_step(io, base, id, Step::Roster(Some(roster)));
-            ask_for(base, job, Method::GetRoster, &GetRoster::new(id, after));
+            ask_for(base, job, &GetRoster::new(id, after));
         } else {
             self.roster_read(io, base, id, roster);
         }
@@ -389,7 +389,7 @@ impl Encryption {
         listed.dedup();
         if keyring.may_lack_members(id, &listed, conv.row.member_count) {
             let job = self.set_step(io, base, id, Step::Members(roster));
-            ask_for(base, job, Method::GetConversation, &GetConversation { conversation: id, after: AccountId(0) });
+            ask_for(base, job, &GetConversation { conversation: id, after: AccountId(0) });
         } else {
             self.plan(io, base, id, &roster, listed);
         }
@@ -431,7 +431,7 @@ impl Encryption {
                     Step::Claiming { draw, unanswered, claimed_ms: u64::MAX, keys: Vec::new() },
                 );
                 for devices in devices.chunks(limits::KEY_PACKAGES) {
-                    ask_for(base, job, Method::ClaimKeys, &ClaimKeys::new(id, devices.iter().copied().collect()));
+                    ask_for(base, job, &ClaimKeys::new(id, devices.iter().copied().collect()));
                 }
             }
         }
@@ -463,7 +463,7 @@ impl Encryption {
         let job = self.set_step(io, base, id, Step::Sending(request.len().div_ceil(limits::COMMIT_PART)));
         let size = u32::try_from(request.len()).unwrap_or(u32::MAX);
         for (offset, part) in (0..size).step_by(limits::COMMIT_PART).zip(request.chunks(limits::COMMIT_PART)) {
-            ask_for(base, job, Method::Commit, &CommitPart::new(offset, size, request.slice_ref(part)));
+            ask_for(base, job, &CommitPart::new(offset, size, request.slice_ref(part)));
         }
     }
 }

@@ -6,7 +6,7 @@
 
 use bytes::Bytes;
 use rove_protocol::message::{Body as _, GetVerifications, PutVerifications, Response, Verifications};
-use rove_protocol::registry::{ErrorCode, Method};
+use rove_protocol::registry::ErrorCode;
 
 use super::asking::ask_for;
 use crate::client::conversations::base::Base;
@@ -85,12 +85,12 @@ impl Sharing {
                 let number = io.next_id();
                 (self.step, self.due_ms) =
                     (Step::Asking(number), io.now_ms().saturating_add(keyring.rules.check_every_ms));
-                ask_for(base, Job::Verifications(number), Method::GetVerifications, &GetVerifications::new());
+                ask_for(base, Job::Verifications(number), &GetVerifications::new());
             }
             Step::Sealed(version, record) if is_checked => {
                 let (number, put) = (io.next_id(), PutVerifications::new(*version, record.clone()));
                 self.step = Step::Putting(number);
-                ask_for(base, Job::Verifications(number), Method::PutVerifications, &put);
+                ask_for(base, Job::Verifications(number), &put);
             }
             Step::Asking(_) | Step::Sealed(..) | Step::Putting(_) => {}
         }
