@@ -67,6 +67,8 @@ fn sqlite_and_memory_agree_on_every_table_and_index() {
         let mut memory = MemoryDirectory::default();
         for table in tables::all() {
             let mut rows = db.begin().unwrap();
+            // A new file has the version of the index of people.
+            rows.remove(table, &Scan::of(table.key())).unwrap();
             for _ in 0..60 {
                 if random.random_ratio(1, 6) {
                     let scan = scan(random, table);

@@ -4,8 +4,12 @@ use std::collections::BTreeSet;
 
 use rove_core::directory::MemoryDirectory;
 use rove_core::directory::tables::{self, Row, Scan, Selection};
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::*;
+
+/// The number of lookups in 0.1.2.
+const RELEASED_LOOKUPS: usize = 34;
 
 /// Copies the directory of a fixture, so that the fixture stays as it is.
 fn copy_of(fixture: &str) -> tempfile::TempDir {
@@ -22,11 +26,14 @@ fn schema_of(connection: &Connection) -> BTreeSet<String> {
 }
 
 #[test]
-fn a_new_file_has_the_schema_of_the_last_release() {
+fn a_new_file_has_the_schema_of_the_last_release_and_the_policy() {
     let released = copy_of("f4308f68/full/data");
     let dir = tempfile::tempdir().unwrap();
     let schema = schema_of(&DirectoryDb::open(dir.path()).unwrap().connection);
-    assert_eq!(schema, schema_of(&connection(&released)));
+    let released = schema_of(&connection(&released));
+    assert_eq!(released.difference(&schema).next(), None);
+    let added: Vec<_> = schema.difference(&released).collect();
+    assert!(matches!(added[..], [table] if table.starts_with("CREATE TABLE policy (")), "{added:?}");
 }
 
 #[test]
@@ -45,6 +52,12 @@ fn each_earlier_schema_version_migrates() {
     }
 }
 
+/// Returns the keys and their sums. The first one is the seal.
+fn sums_of(connection: &Connection) -> Vec<(Vec<u8>, i64)> {
+    let mut statement = connection.prepare("SELECT key, sum FROM checksum ORDER BY key").unwrap();
+    statement.query_map([], |row| Ok((row.get(0)?, row.get(1)?))).unwrap().map(Result::unwrap).collect()
+}
+
 /// Decodes all rows of a table, and encodes them again.
 fn transcribe<R: Row, A, B>(all: Selection<R, A, B>, from: &dyn DirectoryRead, to: &mut MemoryDirectory) {
     all.list(from).unwrap().into_iter().for_each(|row| row.put(to).unwrap());
@@ -55,10 +68,14 @@ fn the_checksums_and_the_values_of_the_last_release_are_those_of_this_one() {
     for fixture in ["full/data", "team/data", "backend/data", "encrypted/data", "cluster/node-1", "lost/data"] {
         let dir = copy_of(&format!("f4308f68/{fixture}"));
         let files = DirectoryFiles::open(dir.path()).unwrap();
-        // The writer would compute the checksums anew if it did not know their seal.
-        assert!(files.check(|| true).unwrap(), "{fixture}");
-        let mut reader = files.reader().unwrap();
-        let rows = reader.rows().unwrap();
+        let released = sums_of(&Connection::open(files.database(files.current())).unwrap());
+        let lookups = lookups::all().into_iter().take(RELEASED_LOOKUPS);
+        let layout: String = lookups.map(lookups::Lookup::layout).collect();
+        assert_eq!(released[0].0[1..], xxh3_64(layout.as_bytes()).to_be_bytes(), "{fixture}: the seal");
+        // This program has more lookups, so it computes all sums again.
+        let db = DirectoryDb::open(dir.path()).unwrap();
+        assert_eq!(sums_of(&db.connection)[1..], released[1..], "{fixture}");
+        let rows = &db.committed();
         let mut encoded = MemoryDirectory::default();
         macro_rules! transcribe {
             ($($all:ident)*) => { $(transcribe(tables::$all, rows, &mut encoded);)* };
