@@ -156,7 +156,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} cannot read sharded history from the nodes that have them"
-          action: Run `rove-server cluster status` on this node, and start the nodes that it names. See docs/operating/capacity.md.
+          action: Run `rove-server cluster status` on this node, and start the nodes that it names. See docs/operating/scaling.md.
 
       - alert: RoveHistoryStillMoving
         expr: rove_partitions_filling > 0
@@ -164,7 +164,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} has been copying history for an hour"
-          action: Run `rove-server cluster status`. If the percentage does not rise, check the free disk space and the network. See docs/operating/capacity.md.
+          action: Run `rove-server cluster status`. If the percentage does not rise, check the free disk space and the network. See docs/operating/scaling.md.
 
       - alert: RoveStateDamaged
         expr: rove_state_damaged == 1

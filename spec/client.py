@@ -2,7 +2,7 @@
 """A minimal client of rove/1, which reads and writes one conversation over QUIC.
 
 "A minimal client" in README.md walks through it. It needs Python 3.10, aioquic, and schema.json in
-its folder. Its commands are lines of JSON: see tests/conformance/ADAPTERS.md.
+its folder. Its commands are lines of JSON: see docs/implementing/adapters.md.
 """
 
 import asyncio

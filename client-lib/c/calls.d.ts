@@ -1,7 +1,7 @@
 // Generated from client-lib/sdk by `cargo run -p rove-sdk`. Do not edit.
 //
 // The calls of the C API: their names, and the JSON of their arguments and results.
-// README.md shows how to read this file.
+// docs/sdk/c.md shows how to read this file.
 
 import type * as T from "../web/src/types.ts";
 

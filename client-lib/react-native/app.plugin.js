@@ -1,4 +1,4 @@
-// The config plugin for Expo. It makes the changes that the README lists for an app without Expo.
+// The config plugin for Expo. It makes the changes that the guide lists for an app without Expo.
 const { withAppSources } = require("./plugin/sources.js");
 const { withBackgroundTasks, withPushEntitlements } = require("./plugin/capabilities.js");
 const { withExtension } = require("./plugin/extension.js");

@@ -3,9 +3,9 @@
 //! A server may have several nodes, and a name several addresses. They [`race`], and the client
 //! keeps the first connection.
 //!
-//! Early data (0-RTT, D5) is sent only to the address that answered last. It contains the session's
-//! first messages, and a race would send them several times. The server may reject it; the session
-//! then starts again on the same connection.
+//! 0-RTT data (decision "Early data") is sent only to the address that answered last. It contains
+//! the session's first messages, and a race would send them several times. The server may reject
+//! it; the session then starts again on the same connection.
 
 mod addresses;
 mod causes;

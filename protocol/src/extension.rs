@@ -1,4 +1,4 @@
-//! Extensions: optional values after the fixed fields of a struct (D2).
+//! Extensions: optional values after the fixed fields of a struct (decision "Extensions").
 //!
 //! An extension is `id, length, bytes`. Ids ascend and are unique. A receiver skips an unknown even
 //! id. An unknown odd id is critical: the receiver must reject the message.

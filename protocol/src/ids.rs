@@ -130,8 +130,8 @@ int_id! {
     PartitionId(u16)
 }
 int_id! {
-    /// The id of an event in the cluster. Rises with time within a partition (D10). 0 is before the
-    /// first.
+    /// The id of an event in the cluster. Rises with time within a partition
+    /// (decision "Message ids"). 0 is before the first.
     MessageId(u64)
 }
 int_id! {
@@ -144,8 +144,8 @@ bytes_id! {
     ConversationId
 }
 bytes_id! {
-    /// One incarnation of a client's store (D1). Random, and replaced whenever the store may be a
-    /// copy.
+    /// One incarnation of a client's store (decision "Writers"). Random, and replaced whenever the
+    /// store may be a copy.
     WriterId
 }
 
@@ -191,8 +191,9 @@ impl MessageId {
     /// Bits of the counter, which is between the milliseconds and the shard.
     pub const COUNTER_BITS: u32 = 10;
 
-    /// Returns the id of a new event and the partition's new time part `hi` (D10). `hi` is the time
-    /// with a counter, and always higher than `last_hi`, even if the clock goes back.
+    /// Returns the id of a new event and the partition's new time part `hi`
+    /// (decision "Message ids"). `hi` is the time with a counter, and always higher than `last_hi`,
+    /// even if the clock goes back.
     ///
     /// The id has 41 bits of milliseconds, 10 of counter and 12 of shard. It fits a positive `i64`
     /// until September 2039.

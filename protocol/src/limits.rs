@@ -8,9 +8,9 @@ pub const BODY: usize = 16 * 1024;
 pub const FRAME: usize = 32 * 1024;
 /// Largest frame before the session is authenticated. A `Hello` needs less than 200 bytes.
 pub const FRAME_BEFORE_WELCOME: usize = 4 * 1024;
-/// Flow-control credit of a connection before it is authenticated (D4).
+/// Flow-control credit of a connection before it is authenticated (decision "One flight").
 pub const CREDIT_BEFORE_WELCOME: u64 = 64 * 1024;
-/// Time within which the whole `Hello` must arrive (D4).
+/// Time within which the whole `Hello` must arrive (decision "One flight").
 pub const HELLO_DEADLINE_MS: u64 = 5_000;
 /// Time for a frame to arrive completely. Otherwise a client that sends one byte a second could
 /// occupy a stream.
@@ -19,21 +19,22 @@ pub const FRAME_DEADLINE_MS: u64 = 20_000;
 pub const IDLE_TIMEOUT_MS: u64 = 60_000;
 /// Unanswered heartbeats in a row after which a client gives up the connection. One may be lost.
 pub const UNANSWERED_HEARTBEATS: u32 = 3;
-/// Extensions after one struct (D2).
+/// Extensions after one struct (decision "Extensions").
 pub const EXTENSIONS: usize = 16;
 pub const LIST_ITEMS: usize = 1_024;
 pub const CONVERSATION_STREAMS: usize = 32;
 pub const FETCH_STREAMS: usize = 4;
 /// All streams of a session: conversations, fetches, control, inbox, and some for grease.
 pub const BIDI_STREAMS: usize = CONVERSATION_STREAMS + FETCH_STREAMS + 4;
-/// Unanswered posts of one writer in one conversation, and outcomes kept for repeated posts (D7).
+/// Unanswered posts of one writer in one conversation, and outcomes kept for repeated posts
+/// (decision "Outcomes of posts").
 pub const UNANSWERED_POSTS: usize = 64;
 pub const REQUESTS_IN_FLIGHT: usize = 32;
 /// Unanswered fetches on one stream: enough to hide a round trip, few enough to limit read-ahead.
 pub const FETCHES_IN_FLIGHT: usize = 8;
 /// Largest event that an inbox entry contains.
 pub const INLINE_EVENT: usize = 1_024;
-/// Replayed events that are queued on one stream, in bytes (D6).
+/// Replayed events that are queued on one stream, in bytes (decision "Flow control").
 pub const REPLAY_QUEUE: usize = 16 * 1024;
 pub const PAGE_EVENTS: u32 = 512;
 pub const WATCHED_ACCOUNTS: usize = 256;

@@ -169,7 +169,7 @@ const DOCUMENTS: [&str; 15] = [
     "conversations.md",
     "http.md",
     "groups.md",
-    "carriers.md",
+    "transports.md",
     "files.md",
     "text.md",
     "search.md",

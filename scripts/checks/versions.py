@@ -32,7 +32,7 @@ PLACES = {
     "client-lib/web/package.json": NPM,
     "docs/operating/containers.md": IMAGE,
     "docs/sdk/kotlin.md": MAVEN,
-    "docs/sdk/web.md": rf"rove-client-{VERSION}\.tgz",
+    "docs/sdk/javascript.md": rf"rove-client-{VERSION}\.tgz",
     "packaging/compose/one-node.yml": IMAGE,
     "packaging/compose/three-nodes.yml": IMAGE,
     "packaging/helm/rove/Chart.yaml": rf'^(?:version|appVersion): "?{VERSION}',

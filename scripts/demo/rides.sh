@@ -50,7 +50,7 @@ guide() {
         /^```$/ && block ~ /(^|\n)app / { printf "%s", block }
         /^```/ { block = ""; next }
         !/^export / { sub(/create rides/, "create guide"); block = block $0 "\n" }' \
-        docs/backend/{README,streams,queue,migration}.md | ROVE=$url bash -eu >"$scratch/guide" ||
+        docs/backend/{README,streams,queue,import-export}.md | ROVE=$url bash -eu >"$scratch/guide" ||
         { tail -n 1 "$scratch/guide" >&2 && return 1; }
     grep -q '"text":"Thanks!"' "$scratch/guide"
 }

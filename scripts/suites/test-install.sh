@@ -124,7 +124,7 @@ test_npm() {
     echo '{ "private": true }' >package.json
     npm install --no-audit --no-fund --loglevel error "./$(npm pack --silent "$root/client-lib/web")"
     ls node_modules/rove-client/{README.md,dist/LICENSE-APACHE,dist/LICENSE-MIT,dist/THIRD-PARTY.txt} >/dev/null
-    example web js >first.mjs
+    example javascript js >first.mjs
     as bob sign-up bob --server "$address"
     timeout 60 node first.mjs >output &
     wait_for "the message of Alice" sees bob alice "Hello Bob!"

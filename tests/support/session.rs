@@ -19,7 +19,7 @@ use tokio::time::timeout;
 const CONNECT_WITHIN: Duration = Duration::from_secs(2);
 /// Answers that something does not exist, or that access is denied. Everything that these tests
 /// request exists and is allowed. So a node must never answer like this: one that lags must first
-/// make sure that it is current (D11).
+/// make sure that it is current (decision "Stale replicas never deny").
 const DENIALS: [ErrorCode; 4] =
     [ErrorCode::NotFound, ErrorCode::Forbidden, ErrorCode::Unauthenticated, ErrorCode::Revoked];
 

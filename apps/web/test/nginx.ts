@@ -1,4 +1,4 @@
-// A real nginx with the blocks of docs/operating/nginx.md.
+// A real nginx with the blocks of docs/operating/reverse-proxy.md.
 
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -11,7 +11,7 @@ import { type Server, until } from "../../../client-lib/web/test/support/index.t
 
 /** Returns the configuration for one node. Only addresses and paths are replaced. */
 export function fromManual(server: Server, front: string): string {
-  const blocks = readFileSync("../../docs/operating/nginx.md", "utf8").matchAll(/```nginx\n(.*?)```/gs);
+  const blocks = readFileSync("../../docs/operating/reverse-proxy.md", "utf8").matchAll(/```nginx\n(.*?)```/gs);
   const [upstream, site] = [...blocks].map((block) => block[1]);
   const changes = {
     "127.0.0.1:7683": server.place,

@@ -16,7 +16,8 @@ use super::session::Conversation;
 /// group.
 ///
 /// # Errors
-/// Fails if the stream fails, if an event is missing (D3), or if a post is out of order.
+/// Fails if the stream fails, if an event is missing (decision "Every seq is accounted for"), or if
+/// a post is out of order.
 pub async fn receive_posts(
     conversation: &mut Conversation,
     writer: WriterId,

@@ -16,7 +16,7 @@ use crate::sample;
 const OWNER: Actor = Actor { account: AccountId(1), device: DeviceId(1) };
 const WRITER: WriterId = WriterId([5; 16]);
 /// Members of a large group: as many as one request may add. Their number does not change the cost
-/// of applying a post, as nothing is written per member (D13).
+/// of applying a post, as nothing is written per member (decision "One key per post").
 pub const LARGE_GROUP: u64 = limits::MEMBERS_PER_REQUEST as u64;
 
 /// The keys of the state that apply has used.

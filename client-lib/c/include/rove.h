@@ -1,6 +1,7 @@
 /* The C API of Rove: open a client, call it by name, cancel a call, close it.
  *
- * Arguments and results are JSON in UTF-8. calls.d.ts lists the calls, and README.md has an example.
+ * Arguments and results are JSON in UTF-8. calls.d.ts lists the calls, and docs/sdk/c.md has an
+ * example.
  *
  * Ownership
  *   The library copies each text before the function returns. The text that a callback gets belongs

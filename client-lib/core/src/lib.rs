@@ -12,8 +12,8 @@
 //! |---|---|
 //! | [`connection`] | the next node, its carrier, and when a connection is dead or pauses |
 //! | [`requests`] | the HTTP API, downloads, push registrations, timeouts and backoff |
-//! | [`conversation`] | the held part of a log (D3), the inbox cursors (D10), settings and consent |
-//! | [`outbox`] | posts that are not in the log yet, and their numbers (D1, D7) |
+//! | [`conversation`] | the held part of a log, the inbox cursors, settings and consent |
+//! | [`outbox`] | posts that are not in the log yet, and their numbers |
 //! | [`compose`] | the arguments of calls, as posts and requests |
 //! | [`messages`] | the timeline, unread counts, drafts, formats, mentions and the search |
 //! | [`accounts`] | people by their names or a backend's ids, their presence, and teams |

@@ -366,6 +366,6 @@ pub struct ClientStats {
     pub posted: u64,
     /// How many times the socket was replaced under an open connection.
     pub rebinds: u64,
-    /// Writers that were created because the store looked like a copy (D1).
+    /// Writers that were created because the store looked like a copy (decision "Writers").
     pub writers_minted: u64,
 }

@@ -13,7 +13,7 @@ function block(prefix, lines) {
 /** Inserts `text` after the first match of `anchor`. `place` names the anchor for an error. */
 function insertAfter(source, { anchor, place }, text) {
   if (!anchor.test(source)) {
-    throw new Error(`rove-react-native cannot find ${place}. Remove the plugin, and follow the package's README.`);
+    throw new Error(`rove-react-native cannot find ${place}. Remove the plugin, and see docs/sdk/react-native.md.`);
   }
   return source.replace(anchor, (found) => found + text);
 }

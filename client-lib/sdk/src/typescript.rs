@@ -9,7 +9,7 @@ const HEAD: &str = "// Generated from client-lib/sdk by `cargo run -p rove-sdk`.
 const MARK: &str = "  // The rest of this class is generated from client-lib/sdk/calls.rove. Do not edit.\n";
 const ABOUT_C: &str = "//\n\
     // The calls of the C API: their names, and the JSON of their arguments and results.\n\
-    // README.md shows how to read this file.\n";
+    // docs/sdk/c.md shows how to read this file.\n";
 const COMMENT_WIDTH: usize = 100;
 /// Prettier checks the classes, so their methods must break where it would break them.
 const CODE_WIDTH: usize = 120;

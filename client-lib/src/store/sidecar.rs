@@ -5,9 +5,9 @@
 //!
 //! **The lock** keeps two clients from using one store.
 //!
-//! **The writer file** detects copies of the database (D1). It contains the store's writer and the
-//! number of commits that assigned post numbers. The database contains the same values, updated in
-//! the same transactions. They differ in two cases:
+//! **The writer file** detects copies of the database (decision "Writers"). It contains the store's
+//! writer and the number of commits that assigned post numbers. The database contains the same
+//! values, updated in the same transactions. They differ in two cases:
 //!
 //! - The database was restored from an older copy: its count is lower, or its writer is another
 //!   one.

@@ -1,7 +1,7 @@
 // Checks the offsets of QMux streams (ROVE-9.3-4). The library checks all else, and ignores these.
 
 const RESET_STREAM = 0x04;
-/** The frames without data, and the number of their integers: see spec/carriers.md, 9.3. */
+/** The frames without data, and the number of their integers: see spec/transports.md, 9.3. */
 const INTEGERS = new Map([
   [0x00, 0],
   [0x05, 2],

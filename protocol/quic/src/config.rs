@@ -1,8 +1,8 @@
 //! The settings of clients and servers. All carriers have the windows and stream limits of QUIC.
 //!
 //! The windows of all streams together fit the window of the connection, so a stream that is not
-//! read blocks only itself (D6). quinn's defaults are an unlimited connection window and 1.25 MB
-//! for each stream: hundreds of megabytes for a client that never reads.
+//! read blocks only itself (decision "Flow control"). quinn's defaults are an unlimited connection
+//! window and 1.25 MB for each stream: hundreds of megabytes for a client that never reads.
 //!
 //! **The limits that a server grants may grow, but must not shrink** (RFC 9000, section 7.4.1). A
 //! client that resumes with 0-RTT uses the limits of its previous connection, and the connection

@@ -13,7 +13,7 @@ use crate::carriers::{websocket, webtransport};
 use crate::errors::{Codes as _, Plain};
 use crate::stream::{RecvStream, SendStream};
 
-/// The protocol below `rove/1`. See `spec/carriers.md`.
+/// The protocol below `rove/1`. See `spec/transports.md`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Carrier {
     Quic,

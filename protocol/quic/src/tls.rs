@@ -108,7 +108,8 @@ pub fn rustls_config_with(
     let mut tls = builder.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth();
     tls.alpn_protocols = vec![alpn.to_vec()];
     tls.resumption = rustls::client::Resumption::in_memory_sessions(crate::config::CLIENT_TLS_SESSIONS);
-    // Early data of `rove/1` may be repeated without harm (D5). HTTP requests may not.
+    // Early data of `rove/1` may be repeated without harm (decision "Early data"). HTTP requests
+    // may not.
     tls.enable_early_data = alpn == ALPN;
     Ok(tls)
 }

@@ -149,7 +149,8 @@ wire_struct! {
 message!(Fence);
 
 wire_struct! {
-    /// A range of seqs that will never be sent on this stream. The client's cursor skips it (D3).
+    /// A range of seqs that will never be sent on this stream. The client's cursor skips it
+    /// (decision "Every seq is accounted for").
     pub struct Unavailable {
         pub from: Seq,
         /// The last seq, inclusive.

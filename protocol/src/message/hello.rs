@@ -25,7 +25,7 @@ message!(Hello, |hello| hello.secret.len() == limits::SECRET && hello.client.len
 
 wire_struct! {
     /// The limits of a session. They are never below those of an earlier session of the device
-    /// (D5).
+    /// (decision "Early data").
     pub struct Limits {
         /// In bytes, type and body.
         pub frame: u32,

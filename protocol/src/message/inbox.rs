@@ -13,7 +13,7 @@ use crate::wire::{List, Wire, wire_struct};
 
 wire_struct! {
     /// An inbox cursor: the message id up to which a device has received all inbox entries of one
-    /// partition (D10).
+    /// partition (decision "Message ids").
     pub struct PartitionCursor {
         pub partition: PartitionId,
         pub message_id: MessageId,

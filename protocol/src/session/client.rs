@@ -205,7 +205,8 @@ impl Conversation {
     }
 }
 
-/// Moves the cursor over `from..=to`, which must directly follow it (D3).
+/// Moves the cursor over `from..=to`, which must directly follow it
+/// (decision "Every seq is accounted for").
 fn advance(cursor: &mut Seq, from: Seq, to: Seq) -> Result<(), Violation> {
     let expected = cursor.next();
     // The highest possible seq has no next one.

@@ -1,4 +1,5 @@
-//! Decides which frames may take effect before a connection's handshake is complete (D5).
+//! Decides which frames may take effect before a connection's handshake is complete
+//! (decision "Early data").
 //!
 //! An attacker can record QUIC 0-RTT data and send it again. This does no harm to posts, which are
 //! idempotent by their numbers, nor to reads. All other frames wait until the handshake is

@@ -1,8 +1,8 @@
 //! The server's end: checks the frames that clients send.
 //!
-//! Clients may send frames on other streams before the session is authenticated (D4). The caller
-//! leaves those streams unread until [`Control::is_open`], because each machine sees only its own
-//! stream.
+//! Clients may send frames on other streams before the session is authenticated
+//! (decision "One flight"). The caller leaves those streams unread until [`Control::is_open`],
+//! because each machine sees only its own stream.
 
 use super::outstanding::Outstanding;
 use crate::error::Violation;

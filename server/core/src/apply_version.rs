@@ -1,4 +1,5 @@
-//! The apply version, which selects how the state machines apply log entries (D8).
+//! The apply version, which selects how the state machines apply log entries
+//! (decision "Closed apply").
 //!
 //! All replicas must apply an entry in the same way, but binaries change. So each behaviour has a
 //! number, and a binary supports a range of them. The version in force is part of each partition's
@@ -7,7 +8,7 @@
 //! 1. The directory's leader proposes a higher version when all members of the cluster have
 //!    reported that they support it.
 //! 2. The directory raises its own version, and puts a gate for the other partitions into its
-//!    outbox (D9).
+//!    outbox (decision "Gates").
 //! 3. Each partition raises its version when it applies the gate.
 
 use std::fmt;

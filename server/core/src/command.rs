@@ -167,7 +167,8 @@ pub enum ConversationCommand {
     },
     /// Advances a member's read position. The outcome is [`ConversationOutcome::Done`].
     MarkRead { conversation: ConversationId, account: AccountId, read: Seq },
-    /// Delivers a gate from the directory (D9). The outcome is [`ConversationOutcome::Done`].
+    /// Delivers a gate from the directory (decision "Gates"). The outcome is
+    /// [`ConversationOutcome::Done`].
     Gate {
         /// The directory's number of the gate. A gate is ignored if the partition has already
         /// applied it, or a later one about the same subject.
@@ -335,8 +336,8 @@ pub struct BacklogStep {
     pub last: Option<(ConversationId, Seq)>,
 }
 
-/// The voters' answer about the files of a command. Apply must not look at disks (D8),
-/// so the proposer asks before.
+/// The voters' answer about the files of a command. Apply must not look at disks
+/// (decision "Closed apply"), so the proposer asks before.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileCheck {
     /// The index that the proposer had applied before it asked. Later entries may have freed the
@@ -354,7 +355,7 @@ pub struct Expiry {
     pub seq: Seq,
 }
 
-/// A decision of the directory that every other partition must follow (D9).
+/// A decision of the directory that every other partition must follow (decision "Gates").
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Gate {
     /// The device is rejected permanently.
@@ -362,7 +363,7 @@ pub enum Gate {
     /// The account is rejected until it is restored.
     AccountSuspended(AccountId),
     AccountRestored(AccountId),
-    /// Later commands are applied with this apply version (D8).
+    /// Later commands are applied with this apply version (decision "Closed apply").
     ApplyVersion(u16),
     /// The account has other leaves than before, so its encrypted conversations need a commit.
     Leaves {

@@ -1,4 +1,4 @@
-//! Decides which sessions receive an event, and in which form (D14).
+//! Decides which sessions receive an event, and in which form (decision "Fan-out").
 //!
 //! - Sessions that have the conversation open receive the event on its stream.
 //! - Every session of an online member receives an entry for the conversation in its inbox. A newer

@@ -2,7 +2,7 @@
 //!
 //! Nothing here has a clock, a socket, a disk, a thread or randomness. Events go in, outputs come
 //! out, and the time is an argument. So the simulator runs the same code as the server, and the
-//! same log gives the same state on every replica (D8).
+//! same log gives the same state on every replica (decision "Closed apply").
 //!
 //! - [`command`] defines log entries and their commands. [`conversation`] applies them to the
 //!   conversations of a partition, and [`directory`] to accounts, devices and tokens.

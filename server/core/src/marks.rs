@@ -1,4 +1,5 @@
-//! Gathers what a stream's client has received and read, until the node's next turn (D13).
+//! Gathers what a stream's client has received and read, until the node's next turn
+//! (decision "One key per post").
 //!
 //! All streams of a node have the same turns. So the read positions of all its members share a few
 //! log entries and syncs, and a receipt reports several members in one packet.

@@ -25,7 +25,7 @@ pub struct CommandDraft {
     encrypts: bool,
 }
 
-/// The facts that travel with a command, because apply cannot read them (D8).
+/// The facts that travel with a command, because apply cannot read them (decision "Closed apply").
 #[derive(Debug, Default)]
 pub struct DraftFacts {
     /// The [newcomers](CommandDraft::newcomers) that must be asked. With `None`, the log also adds

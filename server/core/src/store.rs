@@ -3,7 +3,8 @@
 //!
 //! Keys begin with the partition (two bytes, big endian) and a table byte. So the state of a
 //! partition is one range of keys, and a snapshot is a scan. A batch is atomic but not durable:
-//! changes that were not flushed before a crash are applied again from the log (D12).
+//! changes that were not flushed before a crash are applied again from the log
+//! (decision "Separate log and state").
 //!
 //! [`memory`] is a store for tests and the simulator. [`contract`] is the test suite that every
 //! store must pass.

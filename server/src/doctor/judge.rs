@@ -424,7 +424,7 @@ fn addresses(facts: &Facts, found: &mut Findings) {
         };
         found.advice(
             format!("almost all recent users ({crowd} accounts) seem to have one address, and share its limits"),
-            format!("unless they are in one office, {action}; see docs/operating/nginx.md"),
+            format!("unless they are in one office, {action}; see docs/operating/reverse-proxy.md"),
         );
     }
     found.otherwise_ok("no proxy seems to hide the addresses of users");

@@ -1,5 +1,5 @@
 //! Requests to a node that was suspended (F4). It must not deny the existence of anything that is
-//! new (D11).
+//! new (decision "Stale replicas never deny").
 //!
 //! When such a node resumes, it still believes that it leads, although it has missed acknowledged
 //! changes. The requests are already in its sockets, so they are among the first data that it

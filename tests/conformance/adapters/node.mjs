@@ -1,4 +1,4 @@
-// Lets rove-check examine the TypeScript SDK in Node. See tests/conformance/ADAPTERS.md.
+// Lets rove-check examine the TypeScript SDK in Node. See docs/implementing/adapters.md.
 //
 //     node node.mjs [FOLDER_OF_THE_PACKAGE]    default: client-lib/web, after `make web`
 

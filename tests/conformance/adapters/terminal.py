@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Lets rove-check examine the terminal client. See tests/conformance/ADAPTERS.md.
+"""Lets rove-check examine the terminal client. See docs/implementing/adapters.md.
 
     terminal.py [PATH_OF_ROVE]
 

@@ -1,5 +1,5 @@
-//! Pull mode (D14): in large conversations, the server sends only the new head, and clients fetch
-//! the events.
+//! Pull mode (decision "Fan-out"). In large conversations, the server sends only the new head, and
+//! clients fetch the events.
 
 #![allow(
     clippy::expect_used,

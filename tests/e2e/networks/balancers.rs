@@ -1,5 +1,5 @@
-//! Nodes behind load balancers. HAProxy and nginx run the blocks of docs/operating/balancers.md, in
-//! which only the addresses are replaced.
+//! Nodes behind load balancers. HAProxy and nginx run the blocks of
+//! docs/operating/load-balancers.md, in which only the addresses are replaced.
 
 #![allow(
     clippy::expect_used,
@@ -26,7 +26,7 @@ use tokio::task::JoinSet;
 
 /// Returns the block of the page that begins with this comment.
 fn block(comment: &str) -> String {
-    manual::block("balancers.md", comment)
+    manual::block("load-balancers.md", comment)
 }
 
 /// Starts three nodes with the keys of the page. `advertise` returns the address of a node.

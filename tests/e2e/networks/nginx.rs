@@ -1,5 +1,5 @@
-//! Nodes behind an nginx that ends TLS. It runs the blocks of docs/operating/nginx.md, in which
-//! only addresses and paths are replaced. Users have different addresses of loopback.
+//! Nodes behind an nginx that ends TLS. It runs the blocks of docs/operating/reverse-proxy.md, in
+//! which only addresses and paths are replaced. Users have different addresses of loopback.
 
 #![allow(clippy::unwrap_used, clippy::large_futures, reason = "a test fails if something that it needs is missing")]
 
@@ -30,7 +30,7 @@ use tokio_rustls::client::TlsStream;
 
 use crate::files::library::content;
 
-const PAGE: &str = "nginx.md";
+const PAGE: &str = "reverse-proxy.md";
 /// Fields with which a client claims another address.
 const CLAIMS: &str = "x-forwarded-for: 192.0.2.66\r\nforwarded: for=192.0.2.66\r\nx-real-ip: 192.0.2.66\r\n";
 

@@ -38,7 +38,7 @@ const WRITER: WriterId = WriterId([1; 16]);
 
 pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError> {
     // Makes the server send the events to a large group too. Otherwise its members would fetch them
-    // (D14).
+    // (decision "Fan-out").
     let keys = format!("pull_active = {}\n", args.members.max(500) + 1);
     setup
         .with(&keys, args.members as usize + 1, async |service, accounts| measure(service, &accounts, args).await)

@@ -1,5 +1,6 @@
 //! The inbox cursors: for each partition, the message id up to which the device has received all
-//! inbox entries. After a reconnect, the client requests only later entries (D10).
+//! inbox entries. After a reconnect, the client requests only later entries
+//! (decision "Message ids").
 //!
 //! Message ids rise within a partition, but inbox entries arrive in any order. An entry with a high
 //! id may come before one with a lower id. So the inbox cursors move only when the server reports

@@ -1,4 +1,5 @@
-//! Tracks which part of a conversation's log the device has (D3).
+//! Tracks which part of a conversation's log the device has
+//! (decision "Every seq is accounted for").
 //!
 //! The device has one range without gaps, `floor + 1 ..= cursor`. Streams extend it at the upper
 //! end, and pages of history at the lower end. An event that would leave a gap is rejected. So

@@ -53,8 +53,9 @@ pub enum Content {
     TitleChanged(String),
     /// Settings changed, and not only the title. [`SettingChange::describe`] makes a text.
     SettingsChanged(Vec<SettingChange>),
-    /// Seqs that the server will never send (D3). In a feed also the root of a thread that has
-    /// expired or is not visible: then the item has [`TimelineItem::replies`].
+    /// Seqs that the server will never send (decision "Every seq is accounted for"). In a feed also
+    /// the root of a thread that has expired or is not visible: then the item has
+    /// [`TimelineItem::replies`].
     Unavailable {
         /// The last of them. The item's seq is the first.
         to: Seq,

@@ -1,5 +1,6 @@
 //! The outbox of one conversation. It keeps posts until they are in the log, and sends them in
-//! order. Each post appears in the log once (D1, D7), with the exceptions at the end of this text.
+//! order. Each post appears in the log once (decisions "Writers", "Outcomes of posts"), with the
+//! exceptions at the end of this text.
 //!
 //! # How a post is sent
 //!

@@ -275,7 +275,8 @@ impl Sim {
     fn connect(&mut self) {
         self.outbox.stream_opening(64);
         let writer = self.outbox.open_writer();
-        // Every second replica lags. It still has everything that the client knows of (D11).
+        // Every second replica lags. It still has everything that the client knows of
+        // (decision "Stale replicas never deny").
         let newest = self.server.used.len();
         let oldest = self.server.used.partition_point(|(.., head)| *head < self.held.head.0);
         let oldest = if self.held.head == Seq(0) { 0 } else { oldest + 1 };

@@ -18,8 +18,8 @@ pub(super) fn failed(error: rusqlite::Error) -> Error {
     Error::Store(DeviceFailure::new(error, obstacle))
 }
 
-/// Converts to SQLite's signed integers. The registry's numbers and ids fit (D10); a larger value
-/// is converted back unchanged.
+/// Converts to SQLite's signed integers. The registry's numbers and ids fit
+/// (decision "Message ids"); a larger value is converted back unchanged.
 pub(super) fn int(value: u64) -> i64 {
     value.cast_signed()
 }

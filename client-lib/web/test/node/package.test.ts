@@ -14,7 +14,7 @@ function exampleOf(path: string): string {
 }
 
 test("the packed package has types, and runs the guide's example", { timeout: 2 * PATIENCE_MS }, async (t) => {
-  const example = exampleOf("../../docs/sdk/web.md");
+  const example = exampleOf("../../docs/sdk/javascript.md");
   assert.equal(exampleOf("README.md"), example);
   assert.equal(exampleOf("../../README.md"), example);
 

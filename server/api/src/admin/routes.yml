@@ -294,7 +294,7 @@ sections:
       response: A list of `hooks`, each with `bot`, `kind`, `host`, `problem`, `on_failure` and `since_ms`.
     PUT /v1/bots/{handle}/hooks/{kind}:
       about: Sets the [event webhook](../backend/events.md) (kind `events`) or the
-        [moderation webhook](../backend/check.md) (kind `check`) of a backend.
+        [moderation webhook](../backend/moderation.md) (kind `check`) of a backend.
       body:
         url: *url
         on_failure: Only for `check`. If the webhook fails, `hold` makes the post wait, and `allow` delivers it. The
@@ -377,7 +377,7 @@ sections:
       about: Returns the progress of the drain.
       response: *drain
     POST /v1/spread:
-      about: Starts to [shard the history](../operating/capacity.md), like `rove-server cluster spread`.
+      about: Starts to [shard the history](../operating/scaling.md), like `rove-server cluster spread`.
       body:
         undo: With `true`, gives every node the whole history again.
         force: With `true`, skips the checks of the nodes and of their free space.

@@ -1,7 +1,7 @@
 //! Serves a conversation stream. [`rove_core::streams`] decides what is read, proposed and sent.
 //!
 //! Answers are written before queued events. Reading never waits for writing, so a client that does
-//! not read delays only its own events (D6).
+//! not read delays only its own events (decision "Flow control").
 
 use std::collections::VecDeque;
 use std::pin::Pin;

@@ -1,4 +1,4 @@
-//! Holds back frames until the handshake is complete (D5).
+//! Holds back frames until the handshake is complete (decision "Early data").
 //!
 //! A returning client may send its first flight as early data, before the handshake is complete. An
 //! attacker can copy that flight and send it again. So until then, only reads and posts take

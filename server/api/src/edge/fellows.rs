@@ -50,7 +50,7 @@ pub(crate) async fn findable(
     let both = async move {
         found.extend(search(node, hub, account, &wanted - &found).await?);
         if found != wanted {
-            // This node may not have their conversation yet (D11).
+            // This node may not have their conversation yet (decision "Stale replicas never deny").
             let partitions: Vec<_> = (1..=node.partitions()).map(|number| node.catch_up(PartitionId(number))).collect();
             try_join_all(partitions).await.map_err(CallError::code)?;
             found.extend(search(node, hub, account, &wanted - &found).await?);

@@ -188,7 +188,7 @@ impl Outgoing {
         self.events.push_back(frame);
     }
 
-    /// Returns how many bytes of events may still be queued (D6).
+    /// Returns how many bytes of events may still be queued (decision "Flow control").
     pub(super) fn room(&self) -> usize {
         limits::REPLAY_QUEUE.saturating_sub(self.event_bytes + self.batch_bytes)
     }

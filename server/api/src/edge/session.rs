@@ -7,9 +7,10 @@
 //! A session starts in two steps:
 //!
 //! 1. **Authentication.** Until then only the control stream is read. Other streams wait in QUIC's
-//!    buffers, which the small first credit bounds (D4).
-//! 2. **End of the handshake.** Until then the session is not in the registry (D5): it can post and
-//!    read, but no other client and no other part of the server sees it.
+//!    buffers, which the small first credit bounds (decision "One flight").
+//! 2. **End of the handshake.** Until then the session is not in the registry
+//!    (decision "Early data"): it can post and read, but no other client and no other part of the
+//!    server sees it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,7 +59,7 @@ const STAY: Duration = Duration::from_secs(60);
 /// reads up to 20,000 rows, and changes of members can follow quickly.
 const WATCH_AGAIN: Duration = Duration::from_millis(500);
 
-/// Stream priorities on a slow connection (D6). Higher values go first.
+/// Stream priorities on a slow connection (decision "Flow control"). Higher values go first.
 mod priority {
     pub(super) const CONTROL: i32 = 30;
     pub(super) const CONVERSATION: i32 = 20;

@@ -1,8 +1,8 @@
 //! The endpoint with which programs post messages.
 //!
 //! Each idempotency key is a writer with a single post. The log records the outcome of that post
-//! for ever (D7), so a repeat gets the same answer on any node. Therefore the bytes of the post
-//! must depend only on the request, also in later releases.
+//! for ever (decision "Outcomes of posts"), so a repeat gets the same answer on any node. Therefore
+//! the bytes of the post must depend only on the request, also in later releases.
 
 mod body;
 pub(super) mod data;

@@ -1,4 +1,4 @@
-//! Turns an HTTP/1.1 connection into the WebSocket of a session (`spec/carriers.md`).
+//! Turns an HTTP/1.1 connection into the WebSocket of a session (`spec/transports.md`).
 //!
 //! The handler admits the client to the edge and answers `101`. When hyper has sent that and has
 //! given up the connection, `tcp` passes the byte stream to [`Upgrade::start`].
@@ -41,7 +41,7 @@ impl Upgrade {
 ///
 /// The request is an HTTP/1.1 upgrade with the subprotocol `qmux-02.rove-1`. It needs no token and
 /// may have any origin, because `Hello` authenticates the session. Over HTTP/3, a CONNECT request
-/// for this path opens a WebTransport session. See `spec/carriers.md`.
+/// for this path opens a WebTransport session. See `spec/transports.md`.
 #[utoipa::path(get, path = "/v1/session", tag = "sessions",
     responses((status = 101, description = "The connection is a WebSocket"),
         (status = 400, body = ErrorBody, description = "The request is no upgrade with this subprotocol"),

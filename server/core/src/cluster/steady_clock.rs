@@ -1,4 +1,4 @@
-//! The clock with which a node timestamps log entries (D10).
+//! The clock with which a node timestamps log entries (decision "Message ids").
 //!
 //! A wall clock can jump. Timestamps never go back, so a single wrong one would date all later
 //! entries of its partition. Therefore a node counts its time with its monotonic clock, which

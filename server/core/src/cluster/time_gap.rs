@@ -1,4 +1,5 @@
-//! Decides how far a node believes a time that does not continue its last one (D10).
+//! Decides how far a node believes a time that does not continue its last one
+//! (decision "Message ids").
 //!
 //! The [steady clock](super::steady_clock) cannot tell a wrong clock from a machine that was off.
 //! So the node also counts on from the last time that it was sure of, and stores that time. A

@@ -57,7 +57,8 @@ pub struct AuditId {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AuditBatch {
     pub kind: AuditKind,
-    /// How many records of the kind stay. Apply must not read a limit of its node (D8).
+    /// How many records of the kind stay. Apply must not read a limit of its node
+    /// (decision "Closed apply").
     pub keep: u64,
     pub records: Vec<(AuditId, AuditRecord)>,
 }

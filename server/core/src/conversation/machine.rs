@@ -78,7 +78,7 @@ impl PartitionMachine {
         self.row.applied
     }
 
-    /// Returns the apply version in force (D8).
+    /// Returns the apply version in force (decision "Closed apply").
     pub fn apply_version(&self) -> u16 {
         self.row.apply_version
     }

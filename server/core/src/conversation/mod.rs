@@ -1,8 +1,8 @@
 //! The state of a partition's conversations.
 //!
 //! [`PartitionMachine`] applies committed entries one after the other and reports their effects. It
-//! reads only the rows of its partition, the entry and the entry's time (D8). So every replica gets
-//! the same rows, and the state hash proves it.
+//! reads only the rows of its partition, the entry and the entry's time (decision "Closed apply").
+//! So every replica gets the same rows, and the state hash proves it.
 //!
 //! The machine passes each command to a part. Only one part names the keys of a table, and a part
 //! calls only those below it. `scripts/checks/layers.py` checks both rules.
@@ -99,7 +99,7 @@ pub enum ApplyError {
     #[error("an entry is missing: expected {expected}, got {got}")]
     Hole { expected: u64, got: u64 },
     /// This binary does not support the apply version of the state, or the one that the log raises
-    /// it to (D8).
+    /// it to (decision "Closed apply").
     #[error(transparent)]
     ApplyVersion(#[from] CannotApply),
     /// The machine cannot be used any more, because an earlier entry failed.

@@ -60,13 +60,13 @@ pub(crate) trait Row: Sized {
 /// The progress of a partition in its log.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PartitionRow {
-    /// The apply version in force (D8).
+    /// The apply version in force (decision "Closed apply").
     pub apply_version: u16,
     /// The index of the last applied entry.
     pub applied: u64,
     /// The chained hash of all changes up to that entry.
     pub state_hash: u64,
-    /// The time part of the last message id (D10).
+    /// The time part of the last message id (decision "Message ids").
     pub last_hi: u64,
     /// The latest time of an entry, in milliseconds of the Unix epoch. Never decreases.
     pub last_time_ms: u64,
@@ -388,8 +388,9 @@ impl MemberRow {
     }
 }
 
-/// The number of outcomes on a page. It equals the limit of unanswered posts (D7), so every repeat
-/// that a client may still send is on the open page or on the one before.
+/// The number of outcomes on a page. It equals the limit of unanswered posts
+/// (decision "Outcomes of posts"), so every repeat that a client may still send is on the open page
+/// or on the one before.
 pub(crate) const PAGE: u64 = rove_protocol::limits::UNANSWERED_POSTS as u64;
 
 /// The result of a post whose number is used up.

@@ -138,7 +138,7 @@ pub enum DirectoryCommand {
     /// [`DirectoryOutcome::Overtaken`] if the map does not follow the current one.
     ChangeMembers { map: MemberMap },
     /// Raises the apply version: in the directory with this entry, and in the other partitions
-    /// through a gate (D8). The outcome is one of:
+    /// through a gate (decision "Closed apply"). The outcome is one of:
     ///
     /// - [`DirectoryOutcome::Gated`]: the version is raised.
     /// - [`DirectoryOutcome::Done`]: the version was already in force.

@@ -18,7 +18,7 @@ pub enum DirectoryError {
     #[error("entry {index} of the directory: {source}")]
     Entry { index: u64, source: CommandError },
     /// This binary does not support the apply version of the directory, or the one that the log
-    /// raises it to (D8).
+    /// raises it to (decision "Closed apply").
     #[error(transparent)]
     ApplyVersion(#[from] CannotApply),
     #[error("an entry of the directory is missing: expected {expected}, got {got}")]

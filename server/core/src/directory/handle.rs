@@ -10,8 +10,8 @@
 //!   `а`.
 //!
 //! Unicode's tables differ between versions of this program, but apply must not depend on them
-//! (D8). So the node that receives a sign-up computes the key and puts it into the command.
-//! Replicas only compare keys.
+//! (decision "Closed apply"). So the node that receives a sign-up computes the key and puts it into
+//! the command. Replicas only compare keys.
 //!
 //! Stored keys never change. With later tables, the handle of an older account may get another key
 //! than the stored one. Therefore [`HandleLookup`] compares the handles themselves.

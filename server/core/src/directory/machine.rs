@@ -55,7 +55,7 @@ impl DirectoryMachine {
         Ok(Self { versions, meta })
     }
 
-    /// Returns the apply version in force (D8).
+    /// Returns the apply version in force (decision "Closed apply").
     pub fn apply_version(&self) -> u16 {
         self.meta.apply_version
     }

@@ -4,13 +4,14 @@
 //! SQLite on a node, maps in memory in tests. A store only scans, puts and removes the rows of the
 //! [`tables`].
 //!
-//! Apply reads only the rows, the command and the entry's time (D8). Everything that needs a clock,
-//! randomness or much computation is done before the proposal, on the node that received the
-//! request: it normalises handles, hashes passwords and creates secrets. The command contains only
-//! hashes and digests of them. So no secret is ever in the log, in the state or in a snapshot, and
-//! all replicas get the same rows and the same state hash.
+//! Apply reads only the rows, the command and the entry's time (decision "Closed apply").
+//! Everything that needs a clock, randomness or much computation is done before the proposal, on
+//! the node that received the request: it normalises handles, hashes passwords and creates secrets.
+//! The command contains only hashes and digests of them. So no secret is ever in the log, in the
+//! state or in a snapshot, and all replicas get the same rows and the same state hash.
 //!
-//! Some changes must also reach the other partitions, for example the revocation of a device (D9):
+//! Some changes must also reach the other partitions, for example the revocation of a device
+//! (decision "Gates"):
 //!
 //! 1. The change and a *gate* are written in the same transaction. Gates are rows of the
 //!    directory's outbox.

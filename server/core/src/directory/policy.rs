@@ -1,8 +1,8 @@
 //! The cluster's policy: shared settings, keys, legal holds and planned purges.
 //!
-//! Apply reads none of them (D8). Each node reads its replica of the row when it answers a request.
-//! Each change makes a new version, and the directory accepts one of two changes of the same
-//! version.
+//! Apply reads none of them (decision "Closed apply"). Each node reads its replica of the row when
+//! it answers a request. Each change makes a new version, and the directory accepts one of two
+//! changes of the same version.
 
 use std::collections::BTreeMap;
 

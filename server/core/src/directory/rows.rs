@@ -274,7 +274,7 @@ pub struct AccountFilter {
     pub bots: bool,
 }
 
-/// A gate that not all partitions have applied yet (D9).
+/// A gate that not all partitions have applied yet (decision "Gates").
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OutboxRow {
     /// Rises by one. Partitions receive gates in this order.
@@ -304,8 +304,8 @@ pub struct Meta {
     pub last_device: u64,
     pub last_family: u64,
     pub last_gate: u64,
-    /// The apply version in force (D8). Not serialised, so that state hashes from before this field
-    /// stay the same. The hash includes the version where it is raised.
+    /// The apply version in force (decision "Closed apply"). Not serialised, so that state hashes
+    /// from before this field stay the same. The hash includes the version where it is raised.
     #[serde(skip)]
     pub apply_version: u16,
 }

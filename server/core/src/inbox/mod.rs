@@ -9,8 +9,8 @@
 //! # The order that inboxes rely on
 //!
 //! A device keeps one *inbox cursor* for each partition: the largest message id among the entries
-//! before the last `InboxSynced` (D10). So `InboxSynced` may follow an entry only when all changes
-//! of its partition with smaller ids were sent too. Therefore:
+//! before the last `InboxSynced` (decision "Message ids"). So `InboxSynced` may follow an entry
+//! only when all changes of its partition with smaller ids were sent too. Therefore:
 //!
 //! - A node first writes the rows, then calls [`Published::record`], then adds to the dirty sets,
 //!   then calls [`Published::raise`], and then wakes the sessions.

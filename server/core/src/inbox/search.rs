@@ -93,7 +93,7 @@ impl Search {
             if let Some(listed) = published.changed_after(partition, self.account, after) {
                 return Ok((listed, true));
             }
-            // The time part of a message id is unique in its partition (D10).
+            // The time part of a message id is unique in its partition (decision "Message ids").
             if read::partition(store, partition)?.is_none_or(|row| row.last_hi <= after.0 >> MessageId::SHARD_BITS) {
                 return Ok((Vec::new(), true));
             }

@@ -1,4 +1,4 @@
-//! Delivers the gates of the directory to every other partition (D9).
+//! Delivers the gates of the directory to every other partition (decision "Gates").
 //!
 //! A *gate* is a decision of the directory that all partitions must follow: a device is revoked, an
 //! account is suspended or restored, or there is a new apply version. Most gates block a device or

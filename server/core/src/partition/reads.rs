@@ -15,8 +15,8 @@ use super::give_up_ticks;
 use crate::cluster::life::Life;
 use crate::cluster::timing::Timing;
 
-/// The most waiting reads. A node needs a read only before it answers "not found" (D11), which is
-/// rare. Over the limit, it answers "busy".
+/// The most waiting reads. A node needs a read only before it answers "not found"
+/// (decision "Stale replicas never deny"), which is rare. Over the limit, it answers "busy".
 const MAX_WAITING: usize = 4_096;
 
 /// Ticks after which an unanswered index request is repeated on a LAN: several round trips, and a

@@ -2,8 +2,8 @@
 //!
 //! The stream has a cursor, the seq up to which everything was sent. It sends the events after the
 //! cursor as far as the client has room for them: recent events from the ring in memory, older ones
-//! from the store. `Unavailable` stands for events that the account may not see (D3). Replay and
-//! live events take the same path.
+//! from the store. `Unavailable` stands for events that the account may not see
+//! (decision "Every seq is accounted for"). Replay and live events take the same path.
 
 use rove_protocol::error::Violation;
 use rove_protocol::frame::RawFrame;

@@ -41,7 +41,7 @@ pub trait Host {
 
     fn live(&self) -> &Live<Self::Time>;
 
-    /// Returns how many bytes of events may still be queued (D6).
+    /// Returns how many bytes of events may still be queued (decision "Flow control").
     fn room(&self) -> usize;
 
     /// Queues a frame that goes before all queued events.

@@ -10,8 +10,8 @@ use crate::command::ConversationCommand;
 use crate::conversation::{MemberRow, ReadError, View, read};
 use crate::store::StateRead;
 
-/// How long a replica that lags behind the client may take to catch up (D11). Usually it takes
-/// milliseconds.
+/// How long a replica that lags behind the client may take to catch up
+/// (decision "Stale replicas never deny"). Usually it takes milliseconds.
 pub const BEHIND_WAIT_MS: u64 = 2_000;
 
 /// The wait before a step of a [`Confirmation`] is repeated. A partition has a new leader within a
@@ -21,7 +21,8 @@ pub const CONFIRM_EVERY_MS: u64 = 500;
 /// Decides whether a replica is recent enough for a client that knows the events up to a seq.
 ///
 /// If events are still missing after a linearizable read, the cluster was restored from a backup,
-/// and the client gets `LogReplaced`. It gets `NotFound` only after such a read, too (D11).
+/// and the client gets `LogReplaced`. It gets `NotFound` only after such a read, too
+/// (decision "Stale replicas never deny").
 #[derive(Debug, Clone, Copy)]
 pub struct Lookup {
     seen: Seq,
@@ -126,7 +127,7 @@ pub(super) enum Next {
 }
 
 /// Returns the next events of a stream with its cursor at `after`, in a log that ends at `head`
-/// (D3).
+/// (decision "Every seq is accounted for").
 pub(super) fn next(member: &MemberRow, after: Seq, head: Seq) -> Next {
     if after >= head {
         return Next::Nothing;

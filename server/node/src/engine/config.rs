@@ -65,7 +65,7 @@ pub struct NodeConfig {
     pub erase_within: EraseWithin,
     /// How long a graceful stop waits for accepted commands.
     pub drain: Duration,
-    /// The apply versions of this binary (D8). Only tests set other ones.
+    /// The apply versions of this binary (decision "Closed apply"). Only tests set other ones.
     pub applies: ApplyVersions,
 }
 

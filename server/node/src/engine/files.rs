@@ -1,6 +1,7 @@
 //! Answers who may upload and download a file, and sets avatars.
 //!
-//! A replica may lag, so every denial is confirmed by a linearizable read (D11).
+//! A replica may lag, so every denial is confirmed by a linearizable read
+//! (decision "Stale replicas never deny").
 
 use rove_core::command::Actor;
 use rove_core::conversation::{ReadError, read};

@@ -185,7 +185,7 @@ impl Node {
         self.0.shared.partitions
     }
 
-    /// Returns the apply versions of this binary (D8).
+    /// Returns the apply versions of this binary (decision "Closed apply").
     pub fn applies(&self) -> ApplyVersions {
         self.0.shared.applies
     }

@@ -1,4 +1,5 @@
-//! Linearizable reads. A node needs one before it answers "not found" (D11).
+//! Linearizable reads. A node needs one before it answers "not found"
+//! (decision "Stale replicas never deny").
 //!
 //! A replica may lag, so it may not have an entry that exists. If a read finds nothing, the replica
 //! asks the leader for the last committed entry, waits until it has applied that entry, and reads
@@ -58,7 +59,7 @@ impl Node {
 
     /// Reads the conversation state. If the result is `absent`, the node catches up with the leader
     /// and reads again. If the second result is `absent` too, the requested item does not exist
-    /// (D11).
+    /// (decision "Stale replicas never deny").
     ///
     /// # Errors
     /// On any error, it is unknown whether something exists.

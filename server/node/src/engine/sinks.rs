@@ -16,7 +16,7 @@ pub trait EffectSink: Send + Sync + 'static {
 
     /// Reports that a snapshot has replaced the state of a partition. The entries in between were
     /// applied on other nodes and are not published here. `last_hi` is the time part of the
-    /// partition's last message id (D10).
+    /// partition's last message id (decision "Message ids").
     fn reset(&self, partition: PartitionId, last_hi: u64);
 }
 

@@ -5,7 +5,8 @@
 //! in the same transaction as its changes, so after any crash the two agree.
 //!
 //! [`DirectoryDb::checkpoint`] moves SQLite's write-ahead log into the database file and makes it
-//! durable. The Raft log may be truncated only up to the index that it returns (D12).
+//! durable. The Raft log may be truncated only up to the index that it returns
+//! (decision "Separate log and state").
 //!
 //! Each read compares its rows with their checksums. [`DirectoryFiles::check`] finds the damage in
 //! everything else.

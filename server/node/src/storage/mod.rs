@@ -1,6 +1,6 @@
 //! The data that a node keeps on disk: the Raft log, the conversation state and the directory.
 //!
-//! The three stores share no file, batch or lock (D12).
+//! The three stores share no file, batch or lock (decision "Separate log and state").
 
 pub mod access_changes;
 pub mod background;

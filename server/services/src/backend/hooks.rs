@@ -11,7 +11,7 @@ use tokio::sync::watch;
 
 use crate::push::Push;
 
-const NOT_ENABLED: &str = "webhooks are not enabled; see [push.webhook] in docs/backend/check.md";
+const NOT_ENABLED: &str = "webhooks are not enabled; see [push.webhook] in docs/backend/moderation.md";
 const OTHER_KEY: &str = "the hook was set with another push key; give every node the same push.key_file, \
                          or set the hook again with --new-secret";
 

@@ -1,4 +1,5 @@
-//! Raises the apply version of the cluster, once the binary of every member has the newer one (D8).
+//! Raises the apply version of the cluster, once the binary of every member has the newer one
+//! (decision "Closed apply").
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -199,7 +199,7 @@ pub struct Config {
     pub max_connections_per_address: usize,
     /// If a conversation has more members than this when a client opens it, and more than
     /// `pull_active` of them are online, the client gets the newest seq instead of every event, and
-    /// fetches the events (D14).
+    /// fetches the events (decision "Fan-out").
     pub pull_members: u32,
     /// See `pull_members`.
     pub pull_active: u32,

@@ -21,7 +21,7 @@ paths are relative to the file. Without a file, they are relative to the working
 
 The command line overrides the environment, the environment overrides the file, and the file overrides the defaults. In
 a variable, values are written as in the file, but need no quotes. The log names unknown variables; they have no effect.
-[Files and values](input.md) has the other spellings of paths, sizes, durations, switches and lists.
+[Input formats](input.md) has the other spellings of paths, sizes, durations, switches and lists.
 
 ## Reload or restart
 

@@ -1,4 +1,4 @@
-"""What all carriers share (carriers.md, 9.1): streams, datagrams and error codes."""
+"""What all carriers share (transports.md, 9.1): streams, datagrams and error codes."""
 
 import asyncio
 from collections.abc import Callable

@@ -1,4 +1,4 @@
-"""QMux: the streams and datagrams of QUIC in the records of a WebSocket (carriers.md, 9.3)."""
+"""QMux: the streams and datagrams of QUIC in the records of a WebSocket (transports.md, 9.3)."""
 
 from dataclasses import dataclass, field
 

@@ -1,4 +1,4 @@
-"""A WebSocket whose binary messages are the records of QMux (carriers.md, 9.3)."""
+"""A WebSocket whose binary messages are the records of QMux (transports.md, 9.3)."""
 
 import asyncio
 import base64

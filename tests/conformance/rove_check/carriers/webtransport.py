@@ -1,4 +1,4 @@
-"""HTTP/3, and WebTransport on it (carriers.md, 9.2)."""
+"""HTTP/3, and WebTransport on it (transports.md, 9.2)."""
 
 import asyncio
 from collections.abc import Callable

@@ -1,4 +1,4 @@
-"""One run of an adapter: its process, and its lines of JSON (tests/conformance/ADAPTERS.md)."""
+"""One run of an adapter: its process, and its lines of JSON (docs/implementing/adapters.md)."""
 
 import asyncio
 import contextlib

@@ -13,7 +13,7 @@
 //! | `judge`, `items`, `history` | the invariants that hold after every event |
 //! | `progress` | the invariants that hold when the devices are idle |
 //!
-//! `tests/sim/README.md` lists what the checker allows, and why.
+//! `docs/internals/simulator.md` lists what the checker allows, and why.
 //!
 //! The users never reset an identity, and the disks have no faults. The encrypted world has both.
 

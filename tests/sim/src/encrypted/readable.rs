@@ -2,7 +2,7 @@
 //! once and in order. Every queued post enters its log, or is refused for a right reason.
 //!
 //! No post causes a warning about the history. The [ledger](super::ledger) applies the exceptions,
-//! which `tests/sim/README.md` lists.
+//! which `docs/internals/simulator.md` lists.
 
 use rove_client_core::outbox::{self, Item, LocalId};
 use rove_client_core::storage::store::{Change, OutboxRow};

@@ -47,7 +47,8 @@ impl Kind {
         }
     }
 
-    /// Returns the priority. If streams compete, those with a higher one are sent first (D6).
+    /// Returns the priority. If streams compete, those with a higher one are sent first
+    /// (decision "Flow control").
     fn priority(&self) -> i32 {
         match self {
             Self::Control(_) => 30,

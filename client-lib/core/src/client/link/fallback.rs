@@ -7,8 +7,9 @@
 //! 3. The WebSocket wins as soon as it is connected. The client closes the QUIC connection before
 //!    it sends `Hello` again, because the later of two `Hello`s would replace the other's session.
 //!
-//! Posts that were sent on the closed connection are repeated, and take effect once (D7).
-//! [`carriers`](crate::connection::carriers) explains how the session returns to QUIC.
+//! Posts that were sent on the closed connection are repeated, and take effect once
+//! (decision "Outcomes of posts"). [`carriers`](crate::connection::carriers) explains how the
+//! session returns to QUIC.
 
 use rove_protocol::registry::ErrorCode;
 

@@ -1,8 +1,8 @@
 //! Begins the session on a connection, and decides what follows when a connection ends.
 //!
-//! All streams of a session are opened in the same flight as `Hello` (D4), which may be early data
-//! (D5). If the server rejects the early data, none of it has taken effect. The session then begins
-//! again on the same connection.
+//! All streams of a session are opened in the same flight as `Hello` (decision "One flight"), which
+//! may be early data (decision "Early data"). If the server rejects the early data, none of it has
+//! taken effect. The session then begins again on the same connection.
 
 use rove_protocol::limits;
 use rove_protocol::message::{GoAway, Hello, Pins, Welcome};

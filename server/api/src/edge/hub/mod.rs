@@ -1,4 +1,4 @@
-//! Fan-out: delivers changes in the log to the sessions of this node (D14).
+//! Fan-out: delivers changes in the log to the sessions of this node (decision "Fan-out").
 //!
 //! The state writer calls [`EffectSink::publish`] with the effects of the entries that it has
 //! applied:

@@ -2,7 +2,7 @@
 //!
 //! An id has one inbox cursor for each partition: everything up to that message id was sent. A
 //! client can resume at any node, and no node stores anything for a disconnected client. Only the
-//! time part of a message id is kept, which is unique in a partition (D10).
+//! time part of a message id is kept, which is unique in a partition (decision "Message ids").
 //!
 //! ```text
 //! version: 1 byte, account: 8 bytes, then 7 bytes for each partition; all in base64url

@@ -174,7 +174,7 @@ pub(in crate::http) async fn log_in(
     let aim = handle.as_ref().map_or("", HandleLookup::normalised);
     networks::attempt(&api, from, aim).await?;
     // Done for every handle: the response time must not reveal which handles exist. It also
-    // prevents a stale "not found" (D11).
+    // prevents a stale "not found" (decision "Stale replicas never deny").
     api.node().catch_up_directory().await?;
     let account = match &handle {
         Some(handle) => {

@@ -1,4 +1,4 @@
-//! Turns an HTTP/3 connection into the WebTransport session of `rove/1` (`spec/carriers.md`).
+//! Turns an HTTP/3 connection into the WebTransport session of `rove/1` (`spec/transports.md`).
 //!
 //! The request decides, not the client's settings. So a browser may announce WebTransport and still
 //! send ordinary requests. After the response, all new streams belong to the session.

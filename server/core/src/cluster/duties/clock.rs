@@ -1,4 +1,4 @@
-//! Decides whether a node's clock is accurate enough for a leader (D10).
+//! Decides whether a node's clock is accurate enough for a leader (decision "Message ids").
 //!
 //! Leaders put timestamps into the entries of the log, and timestamps never go back. If one
 //! leader's clock were an hour ahead, all later entries would be dated an hour ahead.

@@ -1,7 +1,8 @@
 //! The check before delivery: a backend allows, rewrites or refuses the posts of its conversations.
 //!
-//! Apply makes no call (D8). The proposer asks the back end, and proposes the verdict with the
-//! post. A verdict counts only for a new post, so the first one in the log is final.
+//! Apply makes no call (decision "Closed apply"). The proposer asks the back end, and proposes the
+//! verdict with the post. A verdict counts only for a new post, so the first one in the log is
+//! final.
 //!
 //! The reason for a refusal may quote the post, so it is not stored. If the answer to a refused
 //! post is lost, the backend is asked again, only for its reason.

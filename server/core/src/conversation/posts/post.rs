@@ -1,5 +1,5 @@
 //! Applies posts. Each post number of a writer is used once, and a repeat always gets the same
-//! outcome (D1, D7).
+//! outcome (decisions "Writers", "Outcomes of posts").
 //!
 //! A repeat gets the recorded outcome of its number. A new post uses up the writer's next number,
 //! also if it is rejected, for example because it is too long. These posts are the exception: they

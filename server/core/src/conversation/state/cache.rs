@@ -1,8 +1,8 @@
 //! Keeps the rows of busy conversations in memory.
 //!
 //! Every post changes the rows of its conversation, but a writer of the state writes a row only
-//! once per [round](crate::node) (D13). The cache keeps such rows between rounds, so that they are
-//! not read again.
+//! once per [round](crate::node) (decision "One key per post"). The cache keeps such rows between
+//! rounds, so that they are not read again.
 //!
 //! Two generations approximate "least recently used". A row that is used moves to the young
 //! generation. When the young generation is over its capacity at the end of a round, the old one is

@@ -62,7 +62,7 @@ impl<S: StateRead> Transaction<'_, S> {
     }
 
     /// Returns the next message id of the partition, for a change of `conversation`, and the id's
-    /// time part (D10).
+    /// time part (decision "Message ids").
     pub(crate) fn mint(&self, conversation: ConversationId) -> (MessageId, u64) {
         MessageId::mint(self.row.last_hi, self.row.last_time_ms, conversation.shard())
     }

@@ -1,5 +1,5 @@
-//! Apply depends on the log and the state alone (D8). The same log gives the same rows and the same
-//! hash, wherever rounds end and whenever the machine is restarted.
+//! Apply depends on the log and the state alone (decision "Closed apply"). The same log gives the
+//! same rows and the same hash, wherever rounds end and whenever the machine is restarted.
 
 use crate::versioned::RowField;
 use bytes::Bytes;

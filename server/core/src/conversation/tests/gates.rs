@@ -1,4 +1,4 @@
-//! Gates: facts that the directory replicates to the partitions (D9).
+//! Gates: facts that the directory replicates to the partitions (decision "Gates").
 
 use rove_protocol::ids::{DeviceId, Seq};
 use rove_protocol::registry::{ErrorCode, Role};

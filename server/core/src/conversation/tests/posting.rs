@@ -1,4 +1,5 @@
-//! Posts: their numbers, repeats, message ids and permissions (D1, D7, D10).
+//! Posts: their numbers, repeats, message ids and permissions
+//! (decisions "Writers", "Outcomes of posts", "Message ids").
 
 use rove_protocol::extension::{Extension, Extensions};
 use rove_protocol::ids::{ConversationId, MessageId, PostNo, PostTag, Seq, WriterId};

@@ -2,7 +2,8 @@
 //!
 //! A command is refused while its apply version is not in force. The node knows this version from
 //! its replica of the directory. That replica may lag, but is never ahead, so the check is safe.
-//! Before [`Node::run`] refuses a command, it catches up with the leader (D11).
+//! Before [`Node::run`] refuses a command, it catches up with the leader
+//! (decision "Stale replicas never deny").
 
 pub(super) mod admission;
 pub(super) mod queue_limit;
@@ -75,7 +76,8 @@ impl LogCommand for DirectoryCommand {
 
 impl Node {
     /// Proposes a command of the directory or of one conversation, and returns its outcome. A
-    /// revocation or suspension returns after every partition has applied its gate (D9).
+    /// revocation or suspension returns after every partition has applied its gate
+    /// (decision "Gates").
     pub async fn run<C: LogCommand>(&self, command: &C) -> Result<C::Outcome, CallError> {
         self.run_within(RUN_WITHIN, command).await
     }

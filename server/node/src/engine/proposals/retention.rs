@@ -2,8 +2,8 @@
 //! out older messages. Until the cluster's period covers old messages, each new one gets an expiry.
 //!
 //! The limit travels in the log beside the post, for two reasons. Apply must not read a setting of
-//! its node (D8). And the bytes of a post must not change: they identify a repeat, which may reach
-//! a node with another limit.
+//! its node (decision "Closed apply"). And the bytes of a post must not change: they identify a
+//! repeat, which may reach a node with another limit.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

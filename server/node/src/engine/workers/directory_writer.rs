@@ -1,6 +1,7 @@
 //! Applies the entries of the directory (partition 0), and answers the callers.
 //!
-//! A revocation or suspension is answered only after every partition has applied its gate (D9).
+//! A revocation or suspension is answered only after every partition has applied its gate
+//! (decision "Gates").
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

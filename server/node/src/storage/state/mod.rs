@@ -1,7 +1,7 @@
 //! Stores the state of all conversations in RocksDB.
 //!
 //! **Durability.** RocksDB's write-ahead log is off, because the Raft log replays lost writes after
-//! a crash (D12). This is correct for three reasons:
+//! a crash (decision "Separate log and state"). This is correct for three reasons:
 //!
 //! 1. The applied index of a partition is in the same batch as the rows that it covers.
 //! 2. All rows are in one column family.

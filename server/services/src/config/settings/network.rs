@@ -16,7 +16,7 @@ A proxy for the calls of the node: push, webhooks, OpenID, ACME and buckets.
 
 pub(super) const PROXY: SettingTable = SettingTable {
     name: "proxy",
-    purpose: "Sends the calls of the node through a [proxy](../operating/proxy.md).",
+    purpose: "Sends the calls of the node through a [proxy](../operating/outgoing-proxy.md).",
     init: InitTable::Example(PROXY_EXAMPLE),
     is_presence_shared: false,
     topics: &[

@@ -48,12 +48,12 @@ pub(super) const NODE: SettingTable = SettingTable {
         ),
         topic(
             r#"Addresses or networks of reverse proxies that do TLS termination, such as ["127.0.0.1"].
-               They must set X-Forwarded-For, which counts only from them. See docs/operating/nginx.md."#,
+               They must set X-Forwarded-For, which counts only from them. See docs/operating/reverse-proxy.md."#,
             &[row("forwarding_proxies", Network, Copied, Restart, Harmless)],
         ),
         topic(
             "16 hexadecimal digits that the node puts into its QUIC connection ids, so that a load balancer
-             keeps a moving client at this node. Every node needs its own. See docs/operating/balancers.md.",
+             keeps a moving client at this node. Every node needs its own. See docs/operating/load-balancers.md.",
             &[row("quic_server_id", Plain, Local, Restart, Harmless)],
         ),
         topic(

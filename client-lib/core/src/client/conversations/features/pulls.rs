@@ -1,4 +1,5 @@
-//! Fetches the new events of a large group, which the server does not send by itself (D14).
+//! Fetches the new events of a large group, which the server does not send by itself
+//! (decision "Fan-out").
 
 use rove_protocol::message::{Fetch, FetchUp};
 use rove_protocol::registry::ErrorCode;

@@ -51,7 +51,7 @@ pub struct Conversation {
 /// What is on its way between a conversation and the server or the disk.
 #[derive(Debug, Default)]
 pub(crate) struct Transit {
-    /// Whether the stream brings no events, because the group is large (D14).
+    /// Whether the stream brings no events, because the group is large (decision "Fan-out").
     pub(crate) pulls: bool,
     /// The last fence that the server has sent.
     pub(crate) fence: u64,
@@ -339,7 +339,7 @@ impl Conversation {
     /// Returns the key by which lists are sorted, descending: favourites, then the newest message.
     pub fn rank(&self) -> MessageId {
         let newest = backdated::newest(&self.row, self.last.as_ref());
-        // Message ids do not use their highest bit (D10).
+        // Message ids do not use their highest bit (decision "Message ids").
         MessageId(newest.0 | (u64::from(self.row.flags.has(Flag::Favourite)) << 63))
     }
 

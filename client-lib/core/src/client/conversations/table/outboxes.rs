@@ -86,7 +86,7 @@ impl Table {
         }
     }
 
-    /// Creates a new writer for the whole store (D1).
+    /// Creates a new writer for the whole store (decision "Writers").
     pub(crate) fn mint_writer(&mut self, io: &mut Io) {
         let writer = WriterId(io.random_bytes());
         io.act(Action::Note(Note::WriterMinted(writer)));
