@@ -46,7 +46,8 @@ fn link_full_fsync() {
 /// web chat is still useful, and names the remedy at its start.
 fn build_web_chat(out: &Path) -> io::Result<bool> {
     // A build script may write only to `out`, so the build runs in a copy of the sources.
-    let (copy, page) = (out.join("sources"), out.join("page"));
+    let copy = out.join("sources");
+    let page = out.join("page");
     for old in [&copy, &page].into_iter().filter(|dir| dir.exists()) {
         fs::remove_dir_all(old)?;
     }

@@ -150,7 +150,8 @@ impl Watch {
 
     /// Ends the measurement. `servers` is the CPU time that the servers used meanwhile.
     pub fn stop(self, servers: Duration) -> Others {
-        let (now, this) = (Ticks::now(), this_process().saturating_sub(self.this));
+        let now = Ticks::now();
+        let this = this_process().saturating_sub(self.this);
         let since = |now: u64, then: u64| process::from_ticks(now.saturating_sub(then));
         let all = since(now.all, self.ticks.all);
         let share = |time: Duration| if all.is_zero() { 0.0 } else { time.as_secs_f64() / all.as_secs_f64() };

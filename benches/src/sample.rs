@@ -27,7 +27,8 @@ pub fn prose(seed: u64, number: u64) -> Bytes {
     /// 4 MiB: far more than a compressor remembers.
     const LENGTH: usize = 4 << 20;
     static WORDS: LazyLock<Bytes> = LazyLock::new(|| {
-        let (mut random, mut text) = (Random::of(0, 0), Vec::with_capacity(LENGTH));
+        let mut random = Random::of(0, 0);
+        let mut text = Vec::with_capacity(LENGTH);
         while text.len() < LENGTH {
             // One of 32,768 words. Each doubling of the rank has the same share of the text.
             let bits = random.number() % 15;

@@ -121,7 +121,8 @@ async fn open_extent(options: &Options, extent: Extent) -> Result<(Store, Loaded
 
 /// Opens the store on a thread for blocking work.
 async fn open_as_it_is(options: &Options, extent: Extent) -> Result<(Store, Loaded), Error> {
-    let (location, secrets) = (options.store.clone(), options.secrets.clone());
+    let location = options.store.clone();
+    let secrets = options.secrets.clone();
     tokio::task::spawn_blocking(move || Store::open(&location, secrets, WriterId(random_bytes()), extent))
         .await
         .map_err(Error::store)?

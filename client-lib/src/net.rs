@@ -372,7 +372,9 @@ impl Quic<'_> {
         begun: Option<(Connecting, Handshake)>,
     ) -> Result<(quinn::Connection, SocketAddr), Error> {
         let Self { network, server, at, config, race, confirms } = *self;
-        let (began, mut turn, mut reach_ms) = (Instant::now(), None, REACH_MS);
+        let began = Instant::now();
+        let mut turn = None;
+        let mut reach_ms = REACH_MS;
         if !race.is_first_quic() {
             match timeout(KNOCK_WAIT, knock::twice(address)).await {
                 Ok(Ok(())) => {

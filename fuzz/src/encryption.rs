@@ -91,7 +91,8 @@ fn received(
     take: fn(&mut OpenMls, &[u8]) -> Result<(), MlsError>,
 ) -> bool {
     let (mut device, inputs) = fixture(device);
-    let (real, changed) = (&inputs[input], change.of(&inputs[input]));
+    let real = &inputs[input];
+    let changed = change.of(&inputs[input]);
     // No signature covers the entries of a Welcome for other devices.
     let may_succeed = input == WELCOME && take(&mut device.copy().mls, &changed).is_ok();
     if changed != *real && !may_succeed {
@@ -111,7 +112,8 @@ fn signed(change: Change<'_>, field: impl FnOnce(&mut Package) -> &mut Vec<u8>) 
 
 /// No package blocks a commit, its readers, or the next commit.
 fn added(package: &[u8]) -> bool {
-    let ((mut alice, _), (mut bob, _)) = (fixture(0), fixture(1));
+    let (mut alice, _) = fixture(0);
+    let (mut bob, _) = fixture(1);
     let commit = alice.commit(&[], &[device::claim(&signer(80), package.to_vec())]);
     if !commit.added.is_empty() {
         alice.merge();
@@ -147,8 +149,13 @@ fn post() -> Post {
 
 fn event(kind: EventKind, content_type: ContentType, body: Bytes) -> Event {
     let Post { post_no, refers_to, mentions, extensions, .. } = post();
-    let (seq, message_id, time_ms, crypto_epoch) = (Seq(3), MessageId(3), 1, 2);
-    let (author, device, writer) = (AUTHOR, DeviceId(10), WriterId([1; 16]));
+    let seq = Seq(3);
+    let message_id = MessageId(3);
+    let time_ms = 1;
+    let crypto_epoch = 2;
+    let author = AUTHOR;
+    let device = DeviceId(10);
+    let writer = WriterId([1; 16]);
     Event {
         seq,
         message_id,

@@ -51,7 +51,8 @@ fn quoted(data: &[u8]) -> String {
 
 /// A reader refuses the files, or all its messages have an author and fit into posts.
 fn check(files: &[(&str, &[u8])], read: fn(&Path, &mut Collector) -> Result<(), ReadError>) {
-    let (folder, mut collector) = (tempfile::tempdir().unwrap(), Collector::default());
+    let folder = tempfile::tempdir().unwrap();
+    let mut collector = Collector::default();
     for (name, bytes) in files {
         std::fs::create_dir_all(folder.path().join(name).parent().unwrap()).unwrap();
         std::fs::write(folder.path().join(name), bytes).unwrap();

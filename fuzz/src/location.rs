@@ -9,7 +9,8 @@ pub fn check(data: &[u8]) {
     while let Some(range) = scan.wanted() {
         scan.feed(&data[index(range.start)..index(range.end)]);
     }
-    let (has_offsets, mut at) = (!Format::of(data).is_some_and(Format::is_picture), 0);
+    let has_offsets = !Format::of(data).is_some_and(Format::is_picture);
+    let mut at = 0;
     for Patch { range, bytes, zeros } in scan.finish().patches {
         assert!(at <= range.start && range.start < range.end && index(range.end) <= data.len());
         assert!(!has_offsets || bytes.len() as u64 + zeros == range.end - range.start);

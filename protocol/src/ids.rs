@@ -303,7 +303,8 @@ mod tests {
 
     #[test]
     fn a_direct_conversation_is_the_same_from_both_sides() {
-        let (alice, bob) = (AccountId(7), AccountId(9));
+        let alice = AccountId(7);
+        let bob = AccountId(9);
         assert_eq!(ConversationId::direct(alice, bob), ConversationId::direct(bob, alice));
         assert_ne!(ConversationId::direct(alice, bob), ConversationId::direct(alice, alice));
     }

@@ -10,7 +10,8 @@ const JOINER: char = '\u{200d}';
 /// Returns whether a reaction is an emoji or a few signs. Any other one needs the right to post.
 pub fn is_wordless(body: &[u8]) -> bool {
     let Ok(text) = std::str::from_utf8(body) else { return false };
-    let (mut signs, mut is_joined) = (0, false);
+    let mut signs = 0;
+    let mut is_joined = false;
     for letter in text.chars() {
         match u32::from(letter) {
             // The joiner, the keycap, variation selectors, skin tones, and the tags of flags.

@@ -83,7 +83,8 @@ impl Event {
                 .map(|(_, one)| one.clone())
                 .collect()
         }
-        let (mut event, files) = (self.clone(), kept(&all.files.clone().into_vec(), stays));
+        let mut event = self.clone();
+        let files = kept(&all.files.clone().into_vec(), stays);
         if stays.contains(&false) {
             event.extensions = event.extensions.with_files(&kept(&self.extensions.files().unwrap_or_default(), stays));
         }

@@ -107,7 +107,8 @@ fn rove_15_2_2_data_is_erased_with_its_text() {
 #[test]
 fn rove_15_4_1_the_longest_profiles_fit_into_a_frame() {
     let status = Some(Status { text: "x".repeat(limits::TITLE), until_ms: u64::MAX });
-    let (handle, name) = ("x".repeat(limits::HANDLE), "x".repeat(limits::TITLE));
+    let handle = "x".repeat(limits::HANDLE);
+    let name = "x".repeat(limits::TITLE);
     let extras = ProfileExtras { is_bot: true, avatar: Some(AvatarId([1; 8])) };
     let one =
         (Profile { account: AccountId(u64::MAX), handle, name, status }, extras, Some("x".repeat(limits::USER_ID)));

@@ -46,7 +46,9 @@ impl Example {
     }
 
     fn field(&mut self, indent: usize, message: &str, field: &Value) {
-        let (name, kind, value) = (text(&field["name"]), text(&field["type"]), &field["value"]);
+        let name = text(&field["name"]);
+        let kind = text(&field["type"]);
+        let value = &field["value"];
         let hex = text(&field["hex"]);
         let mut line = |meaning: String| self.line(indent, hex.to_owned(), meaning);
         match value {
@@ -90,7 +92,8 @@ impl Example {
 
     fn extensions(&mut self, indent: usize, message: &str, extensions: &[Value]) {
         for extension in extensions {
-            let (id, value) = (u32::try_from(extension["id"].as_u64().unwrap()).unwrap(), text(&extension["value"]));
+            let id = u32::try_from(extension["id"].as_u64().unwrap()).unwrap();
+            let value = text(&extension["value"]);
             let name = match message {
                 "InboxLine" => LineExtension(id).name(),
                 "Open" => OpenExtension(id).name(),

@@ -48,7 +48,8 @@ fn the_schema_has_the_numbers_of_frames_and_methods() {
     let frames = FrameType::ALL.iter().map(|(frame_type, name, _)| ((*name).to_owned(), frame_type.0));
     assert_same(&schema("frames"), &frames.collect());
 
-    let (methods, structs) = (schema::<Value>("methods"), tables_of_code());
+    let methods = schema::<Value>("methods");
+    let structs = tables_of_code();
     for (name, method) in &methods {
         let is_struct = |key: &str| structs.contains_key(&text(&method[key]));
         assert!(is_struct("body") && (method["result"].is_null() || is_struct("result")), "{name}");

@@ -125,7 +125,9 @@ fn pairs(composite: &[char]) -> BTreeMap<char, String> {
 }
 
 fn write(name: &str, entries: impl IntoIterator<Item = (char, String)>) -> io::Result<()> {
-    let (mut steps, mut texts, mut last) = (String::new(), String::new(), 0);
+    let mut steps = String::new();
+    let mut texts = String::new();
+    let mut last = 0;
     for (letter, text) in entries {
         steps.extend([&(u32::from(letter) - last).to_string(), " "]);
         texts.extend([&text, "\0"]);

@@ -15,7 +15,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     let dir = PathBuf::from(std::env::args_os().nth(1).ok_or("name the data directory of a node")?);
     // A read-only state shows its own rows, also those of a thin replica.
     let state = StateDb::open_read_only(&dir.join("state"))?;
-    let (mut events, mut shared_bytes) = (0_u64, 0_usize);
+    let mut events = 0_u64;
+    let mut shared_bytes = 0_usize;
     for (from, to) in (1..=MAX_PARTITIONS).map(PartitionId).map(partition_range) {
         state.scan(&from, &to, false, &mut |key, value| {
             events += u64::from(history::is_event(key));

@@ -13,7 +13,8 @@ pub(crate) fn owner(path: &Path) -> Option<(u32, u32)> {
 /// Continues as this user and group, if the process is root and has the right to do so.
 pub(crate) fn become_owner(owner: Option<(u32, u32)>) {
     if let Some((user, group)) = owner.filter(|(user, _)| *user != 0 && Uid::effective().is_root()) {
-        let (user, group) = (Uid::from_raw(user), Gid::from_raw(group));
+        let user = Uid::from_raw(user);
+        let group = Gid::from_raw(group);
         let account = unistd::User::from_uid(user).ok().flatten();
         _ = set_groups(account, group).and_then(|()| unistd::setgid(group)).and_then(|()| unistd::setuid(user));
     }

@@ -319,7 +319,8 @@ async fn openings(target: Arc<Target>, client: usize) -> Attempt {
     let session = Arc::new(target.session(client).await?);
     let mut streams = JoinSet::new();
     for _ in 0..8 {
-        let (session, target) = (session.clone(), target.clone());
+        let session = session.clone();
+        let target = target.clone();
         streams.spawn(async move {
             loop {
                 let open = Open::new(target.group, Seq(0), Seq(0), WriterId([9; 16]));

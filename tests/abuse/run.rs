@@ -128,7 +128,8 @@ fn memory_mib(server: &Server) -> u64 {
 }
 
 async fn target(server: &Arc<Server>, members: usize) -> Target {
-    let (mut devices, handles) = (Vec::new(), (0..members).map(|number| format!("member-{number}")));
+    let mut devices = Vec::new();
+    let handles = (0..members).map(|number| format!("member-{number}"));
     for _ in 0..DEVICES {
         devices.push(if devices.is_empty() {
             signed_up(server, "attacker").await.0
@@ -136,7 +137,8 @@ async fn target(server: &Arc<Server>, members: usize) -> Target {
             logged_in(server, "attacker").await.0
         });
     }
-    let (mut accounts, mut signing) = (Vec::new(), JoinSet::new());
+    let mut accounts = Vec::new();
+    let mut signing = JoinSet::new();
     let mut waiting = handles.clone();
     loop {
         while signing.len() < SIGN_UPS
@@ -183,7 +185,8 @@ impl Row {
             wrong.push(format!("the server refused nothing at the limits {limits:?}"));
         }
         if self.peak_mib > MEMORY_MIB || self.after_mib > MEMORY_AFTER_MIB {
-            let (peak, after) = (self.peak_mib, self.after_mib);
+            let peak = self.peak_mib;
+            let after = self.after_mib;
             wrong.push(format!("the server used {peak} MiB of memory, and {after} MiB afterwards"));
         }
         wrong.iter().map(|what| format!("{}: {what}", self.name())).collect()

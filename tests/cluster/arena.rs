@@ -248,7 +248,8 @@ impl Arena {
                 problems.push(format!("node {node}: {panic}"));
             }
         }
-        let (counts, recovered) = (self.recorder.counts(), self.recorder.recovered());
+        let counts = self.recorder.counts();
+        let recovered = self.recorder.recovered();
         Outcome { counts, recovered, violations: self.recorder.judge(), problems }
     }
 
@@ -290,7 +291,8 @@ impl Arena {
     /// # Errors
     /// If the node does not return a conversation completely.
     pub(crate) async fn read_everything(&self, node: u64) -> Result<Vec<Record>, String> {
-        let (address, mut logs) = (self.nodes.home(node).clients, Vec::new());
+        let address = self.nodes.home(node).clients;
+        let mut logs = Vec::new();
         for (conversation, who) in &self.conversations {
             let head = self.recorder.known(*conversation);
             let read = full_read(address, &self.world.tls, who, *conversation, head).await;
@@ -373,7 +375,8 @@ async fn conversations(
 ) -> Vec<(ConversationId, Vec<Credentials>)> {
     let mut spare: Vec<std::slice::Iter<'_, Credentials>> = people.iter().map(|devices| devices.iter()).collect();
     let mut next = |person: usize| spare[person % people.len()].next().expect("a device for each client").clone();
-    let (node, tls) = (world.nodes[0], &world.tls);
+    let node = world.nodes[0];
+    let tls = &world.tls;
     let mut talks = Vec::new();
     for (number, clients) in groups.iter().enumerate() {
         let devices: Vec<Credentials> = (0..*clients).map(|other| next(number + other)).collect();

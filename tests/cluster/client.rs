@@ -111,7 +111,8 @@ impl Client {
         let mut writer = [0; 16];
         writer[..8].copy_from_slice(&number.to_be_bytes());
         writer[8..].copy_from_slice(&(seed | 1).to_be_bytes());
-        let (client, account) = (ClientId(number), credentials.account);
+        let client = ClientId(number);
+        let account = credentials.account;
         let home = usize::try_from(number).unwrap_or(0);
         world.recorder.record(&Record::Client { client, account, conversation });
         world.unanswered.fetch_add(1, Ordering::Relaxed);
@@ -210,7 +211,9 @@ impl Client {
         let mut read = read.map(|(call, _)| call);
         let mut post = interval(self.world.pace);
         post.set_missed_tick_behavior(MissedTickBehavior::Skip);
-        let (begun, mut quiet_since, mut beats) = (Instant::now(), Instant::now(), 0);
+        let begun = Instant::now();
+        let mut quiet_since = Instant::now();
+        let mut beats = 0;
         while !self.is_done() {
             tokio::select! {
                 frame = stream.frames.next() => {
@@ -323,7 +326,8 @@ impl Client {
             ConversationDown::Fence(_) | ConversationDown::StreamedList(_) | ConversationDown::StreamedText(_) => {}
             ConversationDown::Event(event) => self.event(&event, &mut effects),
             ConversationDown::Unavailable(range) => {
-                let (from, to) = (range.from, range.to);
+                let from = range.from;
+                let to = range.to;
                 self.world.recorder.record(&Record::Arrived { client: self.id, from, to, message: None });
                 self.held.unavailable(from, to);
                 self.outbox.caught_up(self.held.cursor, &mut effects);
@@ -365,7 +369,8 @@ impl Client {
     }
 
     fn event(&mut self, event: &Event, effects: &mut Effects) {
-        let (client, seq) = (self.id, event.seq);
+        let client = self.id;
+        let seq = event.seq;
         self.world.recorder.record(&Record::Arrived { client, from: seq, to: seq, message: Some(message_of(event)) });
         if self.held.event(seq) != Arrival::Append {
             let what = format!("client {} received seq {seq} after seq {}", client.0, self.held.cursor);

@@ -133,7 +133,9 @@ fn chosen() -> Vec<Fault> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "runs for FAULTS_SECONDS: use `make faults`"]
 async fn every_fault_in_turn() {
-    let (seconds, seed, faults) = (setting("FAULTS_SECONDS", 600), setting("SEED", 1), chosen());
+    let seconds = setting("FAULTS_SECONDS", 600);
+    let seed = setting("SEED", 1);
+    let faults = chosen();
     let weights: u32 = faults.iter().map(|fault| fault.weight).sum();
     let mut rows: Vec<Row> = Vec::new();
     for (number, fault) in (1..).zip(&faults) {

@@ -89,7 +89,8 @@ impl Kills {
 
 impl fmt::Display for Kills {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (kills, within) = (self.each.len(), TWO_ELECTIONS.as_millis());
+        let kills = self.each.len();
+        let within = TWO_ELECTIONS.as_millis();
         writeln!(
             f,
             "after {} of {kills} kills of a leader, all its partitions accepted posts within \
@@ -149,8 +150,9 @@ pub(crate) fn table(rows: &[Row]) -> String {
             continue;
         };
         let Some(fired) = row.fired.times() else { continue };
-        let (lost, doubled, disordered) =
-            (row.violated(&["I1 "]), row.violated(&["I2 "]), row.violated(&["I3 ", "I4 ", "I5 "]));
+        let lost = row.violated(&["I1 "]);
+        let doubled = row.violated(&["I2 "]);
+        let disordered = row.violated(&["I3 ", "I4 ", "I5 "]);
         let other = row.wrong().len() - lost - doubled - disordered;
         let silence = format!("{} ms", outcome.counts.longest_silence.as_millis());
         let _ = writeln!(

@@ -47,9 +47,11 @@ pub(crate) struct Watch(Arc<Mutex<BTreeMap<u64, NodeView>>>);
 impl Watch {
     /// Starts the queries. They end when the returned tasks are dropped.
     pub(crate) fn start(nodes: &Nodes, recorder: &Arc<Recorder>) -> (Self, JoinSet<()>) {
-        let (watch, mut tasks) = (Self::default(), JoinSet::new());
+        let watch = Self::default();
+        let mut tasks = JoinSet::new();
         for node in NODES {
-            let (address, trust) = (nodes.home(node).clients, nodes.trust.clone());
+            let address = nodes.home(node).clients;
+            let trust = nodes.trust.clone();
             tasks.spawn(watch.clone().ask(node, address, trust, Arc::clone(recorder)));
         }
         (watch, tasks)

@@ -88,7 +88,8 @@ fn converse(mut theirs: Group<impl MlsConfig>, mut alice: Device) {
 
 #[test]
 fn mls_rs_joins_by_our_welcome() {
-    let (peer, mut alice) = (peer(), Device::new(10));
+    let peer = peer();
+    let mut alice = Device::new(10);
     let package = peer.generate_key_package_message(ExtensionList::new(), ExtensionList::new(), Some(0.into()));
     let restart = alice.restart(3, &[claim(&signer(90), package.unwrap().to_bytes().unwrap())]);
     alice.merge();
@@ -125,7 +126,8 @@ fn mls_rs_joins_by_the_welcome_of_the_vectors_and_opens_the_post() {
         };
         // The version and the wire format of the `MLSMessage` precede the package.
         let package = bytes("key_package").split_off(4);
-        let (init, encryption) = (bytes("init_secret").into(), bytes("encryption_secret").into());
+        let init = bytes("init_secret").into();
+        let encryption = bytes("encryption_secret").into();
         let packages = InMemoryKeyPackageStorage::new();
         packages.insert(bytes("key_package_ref"), KeyPackageData::new(package, init, encryption, forged::NOT_AFTER));
 

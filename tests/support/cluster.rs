@@ -92,7 +92,8 @@ impl Cluster {
     /// Starts the cluster of one that `init` prepares. `keys` and `tables` are added to its
     /// configuration.
     pub fn found(dir: &Path, keys: &str, tables: &str) -> Self {
-        let (address, home) = (reserve(NODES * NODE_PORTS), dir.join("node-1"));
+        let address = reserve(NODES * NODE_PORTS);
+        let home = dir.join("node-1");
         let (clients, peers) = ports(address, 1);
         let setup = NodeSetup { cluster_listen: Some(peers), keys, tables, ..NodeSetup::at(clients) };
         this_release().init(&home, setup).expect("a new configuration");
@@ -150,7 +151,8 @@ impl Cluster {
     pub fn lose_disk(&mut self, node: u64) -> (Starting, PathBuf) {
         let server = self.node_mut(node);
         server.kill();
-        let (data, old) = (server.dir().join("data"), server.dir().join("data.old"));
+        let data = server.dir().join("data");
+        let old = server.dir().join("data.old");
         std::fs::rename(&data, &old).expect("it has a data directory");
         (server.begin(), old)
     }

@@ -14,7 +14,8 @@ pub struct Request {
 
 /// Returns `None` if the connection ends first.
 pub async fn read(stream: &mut (impl AsyncRead + Unpin)) -> Option<Request> {
-    let (mut stream, mut head) = (BufReader::new(stream), String::new());
+    let mut stream = BufReader::new(stream);
+    let mut head = String::new();
     while !head.ends_with("\r\n\r\n") {
         stream.read_line(&mut head).await.ok().filter(|read| *read > 0)?;
     }

@@ -54,7 +54,8 @@ impl Network {
     /// rule lets everything pass.
     pub async fn filter(&self, outgoing: &str, incoming: &str) -> Result<(), String> {
         let chain = |hook, rule| format!("chain {hook} {{ type filter hook {hook} priority 0 ; {rule} ; }}");
-        let (output, input) = (chain("output", outgoing), chain("input", incoming));
+        let output = chain("output", outgoing);
+        let input = chain("input", incoming);
         let rules =
             format!("add table inet rove ; delete table inet rove ; table inet rove {{ {output} ; {input} ; }}");
         self.run_inside("nft", rules).await

@@ -122,9 +122,12 @@ impl Raw {
 
     /// Fetches the texts of all messages in a conversation, or returns the server's error.
     pub async fn history(&self, conversation: ConversationId) -> Result<Vec<String>, ErrorCode> {
-        let (mut stream, mut texts, mut at) = (self.stream(StreamType::Fetch, &[]).await, Vec::new(), 1);
+        let mut stream = self.stream(StreamType::Fetch, &[]).await;
+        let mut texts = Vec::new();
+        let mut at = 1;
         loop {
-            let (anchor, limit) = (Anchor::Seq, rove_protocol::limits::PAGE_EVENTS);
+            let anchor = Anchor::Seq;
+            let limit = rove_protocol::limits::PAGE_EVENTS;
             stream.write(Fetch { conversation, anchor, at, backward: false, limit, seen: Seq(0) }.to_frame()).await;
             let page = loop {
                 match FetchDown::decode(stream.next().await.expect("a frame")).expect("the server's frames decode") {

@@ -63,11 +63,13 @@ impl S3 {
             return None;
         }
         let mut s3 = Self { dir: dir.join("s3"), address: reserve(4), processes: Vec::new() };
-        let (host, first) = (s3.address.ip(), s3.address.port());
+        let host = s3.address.ip();
+        let first = s3.address.port();
         std::fs::create_dir_all(s3.dir.join("devices/disk")).expect("a directory");
         let hashes = "[swift-hash]\nswift_hash_path_suffix = rove\n[storage-policy:0]\nname = one\ndefault = yes\n";
         std::fs::write(s3.dir.join("swift.conf"), hashes).expect("a file");
-        let (ip, port) = (host.to_string(), first.to_string());
+        let ip = host.to_string();
+        let port = first.to_string();
         let rings = python().args(["-c", RINGS]).arg(&s3.dir).args([ip, port]).output().expect("Python runs");
         assert!(rings.status.success(), "{}", String::from_utf8_lossy(&rings.stderr));
 
@@ -89,7 +91,8 @@ impl S3 {
     }
 
     fn spawn(&mut self, module: &str, port: u16, sections: &str) {
-        let (dir, ip) = (self.dir.display(), self.address.ip());
+        let dir = self.dir.display();
+        let ip = self.address.ip();
         let user = Command::new("id").arg("-un").output().expect("id runs").stdout;
         let user = String::from_utf8_lossy(user.trim_ascii());
         let defaults = format!(

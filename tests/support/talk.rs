@@ -41,10 +41,12 @@ impl Posting {
     /// Starts a client for each of `conversations`, which are views of the same conversation by
     /// several accounts. Each client has at most `in_flight` unanswered posts.
     pub fn start(conversations: &[&Conversation], in_flight: usize) -> Self {
-        let (acknowledged, stop) = (watch::Sender::new(0), watch::Sender::new(false));
+        let acknowledged = watch::Sender::new(0);
+        let stop = watch::Sender::new(false);
         let mut people = JoinSet::new();
         for (person, conversation) in conversations.iter().enumerate() {
-            let (conversation, acknowledged) = ((*conversation).clone(), acknowledged.clone());
+            let conversation = (*conversation).clone();
+            let acknowledged = acknowledged.clone();
             people.spawn(post_on(conversation, format!("person {person}"), in_flight, acknowledged, stop.subscribe()));
         }
         let conversations = conversations.iter().map(|one| (*one).clone()).collect();
@@ -94,7 +96,8 @@ async fn post_on(
     acknowledged: watch::Sender<u64>,
     mut stop: watch::Receiver<bool>,
 ) -> BTreeMap<Seq, String> {
-    let (mut posts, mut number) = (BTreeMap::new(), 0);
+    let mut posts = BTreeMap::new();
+    let mut number = 0;
     let mut waiting = VecDeque::new();
     let mut beat = tokio::time::interval(BEAT);
     beat.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);

@@ -95,7 +95,8 @@ async fn serve_hidden_hosts(listener: TcpListener) {
 }
 
 async fn tunnel(stream: TcpStream) -> Option<()> {
-    let (mut stream, mut head) = (BufReader::new(stream), String::new());
+    let mut stream = BufReader::new(stream);
+    let mut head = String::new();
     while !head.ends_with("\r\n\r\n") {
         stream.read_line(&mut head).await.ok().filter(|read| *read > 0)?;
     }

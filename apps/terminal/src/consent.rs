@@ -77,7 +77,8 @@ impl Decision {
                 Ok(format!("{} {result}", name_in(client, &other)))
             }
             Self::Report { handle, reason, comment, seqs } => {
-                let (conversation, other) = (conversation()?, other(client, open, handle).await?);
+                let conversation = conversation()?;
+                let other = other(client, open, handle).await?;
                 let draft = ReportDraft::new(conversation, &other, reason, comment, seqs).await?;
                 let sent = draft.send(client).await?;
                 Ok(draft.gap().map_or(sent, |gap| format!("reported, but {gap}")))
@@ -243,7 +244,8 @@ async fn evidence(conversation: &Conversation, account: AccountId) -> Result<Vec
     let searched = Seq(end.0.saturating_sub(RECENT).max(1))..end;
     let is_theirs = |stored: &rove_client::StoredEvent| stored.event.author == account && has_content(stored);
     let events = crate::recent::last(conversation, searched, EVIDENCE, is_theirs).await?.events;
-    let (mut seqs, mut bytes) = (Vec::new(), 0);
+    let mut seqs = Vec::new();
+    let mut bytes = 0;
     for stored in events.iter().rev() {
         bytes += stored.encoded.len();
         if bytes <= EVIDENCE_BYTES {

@@ -167,7 +167,8 @@ pub enum Hold {
 
 /// Waits until posts of the conversation are held back for the user.
 pub async fn held_back(conversation: &Conversation) -> Hold {
-    let (client, mut checked) = (conversation.client(), Vec::new());
+    let client = conversation.client();
+    let mut checked = Vec::new();
     loop {
         tokio::time::sleep(LOOK_EVERY).await;
         let changed = client.changed_identities();

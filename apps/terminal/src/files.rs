@@ -61,7 +61,8 @@ pub async fn read_picture(path: &Path) -> Result<Bytes, Error> {
 
 /// Fails unless both reads agree. A decoder may accept a fragment, or a mix of two pictures.
 fn read_twice(mut file: impl Read + Seek) -> io::Result<Vec<u8>> {
-    let (mut first, mut second) = (Vec::new(), Vec::new());
+    let mut first = Vec::new();
+    let mut second = Vec::new();
     for bytes in [&mut first, &mut second] {
         file.rewind()?;
         file.by_ref().take(AVATAR_SOURCE).read_to_end(bytes)?;
@@ -102,7 +103,8 @@ pub fn kind_name(kind: FileKind) -> &'static str {
 /// Describes a file on one line that is safe to print: `[picture, 1.2 MB] boat.jpg`. The facts come
 /// first, so that a long or misleading name cannot hide or replace them.
 pub fn describe(info: &FileInfo) -> String {
-    let (kind, name) = (kind_name(info.kind), clean_line(&info.name));
+    let kind = kind_name(info.kind);
+    let name = clean_line(&info.name);
     if info.kind == FileKind::Link {
         return format!("[{}] {name}", clean_line(host(&info.url)));
     }

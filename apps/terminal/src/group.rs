@@ -297,7 +297,8 @@ impl MemberAction {
 }
 
 async fn add(client: &Client, id: ConversationId, handles: &[String]) -> Result<String, Error> {
-    let (accounts, before) = (find(client, handles).await?, member_ids(client, id).await?);
+    let accounts = find(client, handles).await?;
+    let before = member_ids(client, id).await?;
     let invited = invited(client, id).await?;
     // An admin who is added again would lose the role.
     let new = accounts.values().filter(|account| !before.contains(account));
@@ -319,8 +320,10 @@ async fn add(client: &Client, id: ConversationId, handles: &[String]) -> Result<
 }
 
 async fn remove(client: &Client, id: ConversationId, handles: &[String]) -> Result<String, Error> {
-    let (accounts, before) = (find(client, handles).await?, roles(client, id).await?);
-    let (invited, asking) = (invited(client, id).await?, asking(client, id));
+    let accounts = find(client, handles).await?;
+    let before = roles(client, id).await?;
+    let invited = invited(client, id).await?;
+    let asking = asking(client, id);
     let is_admin = before.get(&client.account()).is_some_and(|role| role.may_manage());
     // The server ignores a withdrawal that the user may not make, so that it reveals nothing.
     let ignored =
@@ -347,7 +350,8 @@ async fn remove(client: &Client, id: ConversationId, handles: &[String]) -> Resu
 }
 
 async fn answer(client: &Client, id: ConversationId, handles: &[String], approves: bool) -> Result<String, Error> {
-    let (accounts, asking) = (find(client, handles).await?, asking(client, id));
+    let accounts = find(client, handles).await?;
+    let asking = asking(client, id);
     if let Some((handle, _)) = accounts.iter().find(|(_, account)| !has(&asking, **account)) {
         return Err(Error::NotFound(format!("a request of {handle} to join; only admins see requests")));
     }

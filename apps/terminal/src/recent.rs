@@ -22,7 +22,9 @@ pub async fn last(
     limit: usize,
     is_wanted: impl Fn(&StoredEvent) -> bool,
 ) -> Result<Recent, Error> {
-    let (mut found, mut before, page) = (Recent::default(), seqs.end, PAGE_EVENTS as usize);
+    let mut found = Recent::default();
+    let mut before = seqs.end;
+    let page = PAGE_EVENTS as usize;
     // Most logs have no gap, so the first step asks for no more than the result has.
     let mut step = limit.min(page);
     while found.events.len() < limit && before > seqs.start {

@@ -131,8 +131,8 @@ fn replay_lists_the_supported_formats_for_an_unknown_one() {
         std::fs::write(&file, text).unwrap();
         file.to_str().unwrap().to_owned()
     };
-    let (good, foreign) =
-        (write("good.txt", "[00:00] <a> 1\n"), write("foreign.txt", "{\"nick\":\"a\"}\n\nalice: hello\n"));
+    let good = write("good.txt", "[00:00] <a> 1\n");
+    let foreign = write("foreign.txt", "{\"nick\":\"a\"}\n\nalice: hello\n");
     let empty = write("empty.txt", "");
     for files in [&[foreign.as_str()][..], &[&good, &foreign], &[&empty], &[&good, &empty]] {
         let (code, error) =

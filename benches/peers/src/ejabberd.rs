@@ -101,7 +101,8 @@ fn version() -> Result<String> {
 
 async fn measure(plan: &Plan, results: &mut Results, row: Row, dir: &Path, tls: &Tls) -> Result<()> {
     let (server, at) = start(row, dir, tls, "").await?;
-    let (what, pid) = (row.name, server.pid());
+    let what = row.name;
+    let pid = server.pid();
     let archive = row != WITHOUT;
     register(tls, at, if archive { 2 * PAIRS } else { ACCOUNTS }).await?;
     let mut pairs = Vec::new();
@@ -131,7 +132,8 @@ async fn measure(plan: &Plan, results: &mut Results, row: Row, dir: &Path, tls: 
 async fn start(row: Row, dir: &Path, tls: &Tls, flags: &str) -> Result<(Server, SocketAddr)> {
     let [port] = free_ports()?;
     let at = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-    let (config, data) = (dir.join("ejabberd.yml"), dir.join("data"));
+    let config = dir.join("ejabberd.yml");
+    let data = dir.join("data");
     std::fs::create_dir(&data)?;
     let archive = match row {
         MNESIA => "  mod_mam: {default: always, db_type: mnesia}\n".to_owned(),
@@ -226,7 +228,8 @@ async fn log_in(tls: &Tls, at: SocketAddr, number: usize, resource: Option<&str>
 }
 
 async fn pair(tls: &Tls, at: SocketAddr, number: usize) -> Result<Pair<Client, Client>> {
-    let (sender, receiver) = (2 * number, 2 * number + 1);
+    let sender = 2 * number;
+    let receiver = 2 * number + 1;
     let receiving = log_in(tls, at, receiver, Some(RESOURCE), Xmpp::default()).await?;
     let to = format!("u{receiver}@localhost/{RESOURCE}");
     Ok(Pair { sender: log_in(tls, at, sender, Some(RESOURCE), Xmpp { to }).await?, receiver: receiving })
@@ -284,7 +287,8 @@ mod tests {
         stanzas.extend_from_slice(b"<message type='error' id='m4'><body>");
         stanzas.extend_from_slice(&message(4));
         stanzas.extend_from_slice(b"</body><error/></message>");
-        let (mut input, mut events) = (BytesMut::new(), Vec::new());
+        let mut input = BytesMut::new();
+        let mut events = Vec::new();
         for byte in stanzas {
             input.extend_from_slice(&[byte]);
             events.extend(Xmpp::default().decode(&mut input, &mut Vec::new()).unwrap());

@@ -62,8 +62,8 @@ impl Cluster {
         let peers: Vec<_> = (0..3).map(|node| format!("n{node}=http://127.0.0.1:{}", ports[3 + node])).collect();
         let mut servers = Vec::new();
         for node in 0..3 {
-            let (client, peer) =
-                (format!("http://127.0.0.1:{}", ports[node]), format!("http://127.0.0.1:{}", ports[3 + node]));
+            let client = format!("http://127.0.0.1:{}", ports[node]);
+            let peer = format!("http://127.0.0.1:{}", ports[3 + node]);
             let args = [
                 ("--name", format!("n{node}")),
                 ("--data-dir", dir.join(format!("n{node}")).display().to_string()),

@@ -264,7 +264,8 @@ mod tests {
 
     #[test]
     fn each_message_is_answered_once_in_any_order() {
-        let (mut pending, now) = (Pending::default(), Instant::now());
+        let mut pending = Pending::default();
+        let now = Instant::now();
         for _ in 0..3 {
             pending.push(now);
         }

@@ -133,7 +133,8 @@ fn main() -> ExitCode {
 
 /// Waits for SIGINT or SIGTERM, and returns an error.
 async fn stopped() -> Result<bool> {
-    let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
     tokio::select! {
         _ = interrupt.recv() => {}
         _ = terminate.recv() => {}
@@ -183,7 +184,8 @@ fn how(args: &Args) -> String {
 }
 
 fn write(args: &Args, results: &Results) -> Result<()> {
-    let (machine, how) = (Machine::read(&args.dir), how(args));
+    let machine = Machine::read(&args.dir);
+    let how = how(args);
     std::fs::write(args.out.join("peers.md"), results.to_markdown(&machine, &how)).context("writing the table")?;
     std::fs::write(args.out.join("peers.json"), format!("{:#}\n", results.to_json(&machine, &how)))
         .context("writing the figures")

@@ -36,7 +36,8 @@ pub(crate) async fn round(plan: &Plan, results: &mut Results) -> Result<()> {
     let dir = work::fresh_dir(&plan.dir, "mosquitto")?;
     let tls = Tls::make(dir.path())?;
     let (server, at) = start(dir.path(), &tls).await?;
-    let (what, pid) = (ROW.name, server.pid());
+    let what = ROW.name;
+    let pid = server.pid();
 
     let mut pairs = Vec::new();
     for number in 0..PAIRS {
@@ -142,7 +143,9 @@ fn put_length(out: &mut Vec<u8>, mut length: usize) {
 
 /// Removes a complete packet from `input`. Returns its first byte and its body.
 fn packet(input: &mut BytesMut) -> Result<Option<(u8, BytesMut)>> {
-    let (mut length, mut shift, mut place) = (0_usize, 0, 1);
+    let mut length = 0_usize;
+    let mut shift = 0;
+    let mut place = 1;
     loop {
         let Some(byte) = input.get(place) else { return Ok(None) };
         length |= usize::from(byte & 0x7f) << shift;
@@ -229,7 +232,8 @@ mod tests {
     fn a_publication_round_trips_and_is_acknowledged() {
         let mut sender = Mqtt { topic: "load/7".to_owned(), next: u16::MAX, sent: VecDeque::new() };
         let mut receiver = Mqtt { topic: String::new(), next: 0, sent: VecDeque::new() };
-        let (mut sent, mut answers) = (Vec::new(), Vec::new());
+        let mut sent = Vec::new();
+        let mut answers = Vec::new();
         sender.encode(5, &mut sent);
         let mut input = BytesMut::new();
         for byte in &sent[..sent.len() - 1] {

@@ -116,7 +116,8 @@ impl Cluster {
         });
         let deadline = Instant::now() + START_TIMEOUT;
         let mut wire = connect(self.clients[0]).await?;
-        let (create, mut last) = (format!("$JS.API.STREAM.CREATE.{STREAM}"), Value::Null);
+        let create = format!("$JS.API.STREAM.CREATE.{STREAM}");
+        let mut last = Value::Null;
         while Instant::now() < deadline {
             let answer = request(&mut wire, &create, &stream);
             if let Ok(answer) = tokio::time::timeout(Duration::from_secs(2), answer).await {
@@ -230,7 +231,8 @@ fn unit(input: &mut BytesMut) -> Result<Option<Unit>> {
     }
     let head = std::str::from_utf8(&input[4..end])?;
     let (subject, length) = head.split_once(' ').context("a message without a subject")?;
-    let (from, until) = (4, 4 + subject.len());
+    let from = 4;
+    let until = 4 + subject.len();
     let length: usize = length.rsplit(' ').next().unwrap_or_default().parse().context("a message without a length")?;
     if input.len() < end + 2 + length + 2 {
         return Ok(None);
@@ -293,7 +295,10 @@ mod tests {
             said_on("_INBOX.acks.7 1", br#"{"stream":"load","seq":1}"#),
             said_on("_INBOX.deliveries 2 $JS.ACK.x", &message(9)),
         ];
-        let (mut codec, mut input, mut out, mut events) = (Nats::default(), BytesMut::new(), Vec::new(), Vec::new());
+        let mut codec = Nats::default();
+        let mut input = BytesMut::new();
+        let mut out = Vec::new();
+        let mut events = Vec::new();
         for byte in messages.concat() {
             input.extend_from_slice(&[byte]);
             events.extend(codec.decode(&mut input, &mut out).unwrap());

@@ -86,7 +86,8 @@ fn beside(program: &str) -> Result<PathBuf> {
 /// Runs a mode of `rove-bench`. Returns its JSON report.
 async fn bench(plan: &Plan, nodes: u16, mode: &str, more: &[&str]) -> Result<Value> {
     let dir = work::fresh_dir(&plan.dir, "rove")?;
-    let (program, json) = (beside("rove-bench")?, dir.path().join("report.json"));
+    let program = beside("rove-bench")?;
+    let json = dir.path().join("report.json");
     let seconds = |time: Duration| time.as_secs().to_string();
     let mut args = vec!["--dir".to_owned(), dir.path().display().to_string(), "--nodes".to_owned(), nodes.to_string()];
     args.extend(["--json".to_owned(), json.display().to_string(), mode.to_owned()]);

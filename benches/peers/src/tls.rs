@@ -33,8 +33,11 @@ impl Tls {
         // Years that the calendars of OpenSSL and Erlang support.
         (params.not_before, params.not_after) = (date_time_ymd(2020, 1, 1), date_time_ymd(2049, 1, 1));
         let made = params.self_signed(&key_pair)?;
-        let (certificate, key, both) = (dir.join("cert.pem"), dir.join("key.pem"), dir.join("both.pem"));
-        let (cert_pem, key_pem) = (made.pem(), key_pair.serialize_pem());
+        let certificate = dir.join("cert.pem");
+        let key = dir.join("key.pem");
+        let both = dir.join("both.pem");
+        let cert_pem = made.pem();
+        let key_pem = key_pair.serialize_pem();
         std::fs::write(&certificate, &cert_pem)?;
         std::fs::write(&key, &key_pem)?;
         std::fs::write(&both, format!("{cert_pem}{key_pem}"))?;

@@ -105,8 +105,11 @@ pub(crate) async fn metered(span: Span, servers: &[u32]) -> Result<Usage> {
 }
 
 async fn keep_full<L: Link>(mut link: L, window: usize, done: Done, span: Span) -> Result<Histogram> {
-    let (mut times, mut pending) = (Histogram::new(), Pending::default());
-    let (mut next, mut in_flight, mut now) = (0, 0, Instant::now());
+    let mut times = Histogram::new();
+    let mut pending = Pending::default();
+    let mut next = 0;
+    let mut in_flight = 0;
+    let mut now = Instant::now();
     loop {
         while in_flight < window && now < span.until() {
             link.send(next)?;
@@ -201,7 +204,8 @@ async fn many<T, F: Future<Output = Result<T>>>(
     first: usize,
     count: usize,
 ) -> Result<Vec<T>> {
-    let (mut opened, mut opening) = (Vec::with_capacity(count), FuturesUnordered::new());
+    let mut opened = Vec::with_capacity(count);
+    let mut opening = FuturesUnordered::new();
     for number in first..first + count {
         if opening.len() == AT_ONCE {
             opened.extend(opening.try_next().await?);
@@ -241,7 +245,9 @@ pub(crate) async fn connections<T, F: Future<Output = Result<T>>>(
     server: u32,
 ) -> Result<Report> {
     let span = Span::new(Instant::now(), Duration::ZERO, plan.seconds);
-    let (mut opening, mut number, mut count) = (FuturesUnordered::new(), 0, 0);
+    let mut opening = FuturesUnordered::new();
+    let mut number = 0;
+    let mut count = 0;
     let meter = Meter::start(&[server])?;
     while Instant::now() < span.until() {
         while opening.len() < AT_ONCE {

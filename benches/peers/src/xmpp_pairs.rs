@@ -126,7 +126,8 @@ pub(crate) async fn measure(
     rate: Option<u32>,
     servers: &[u32],
 ) -> Result<Report> {
-    let (start, count) = (Instant::now(), pairs.len() as u64);
+    let start = Instant::now();
+    let count = pairs.len() as u64;
     let span = plan.span(start);
     let mut talks = Vec::new();
     for (part, pair) in (0..).zip(pairs) {
@@ -142,7 +143,8 @@ pub(crate) async fn measure(
     let all = async { tokio::try_join!(try_join_all(talks), work::metered(span, servers)) };
     let limit = plan.warm_up + plan.seconds + work::PATIENCE;
     let (results, usage) = timeout(limit, all).await.context("messages or markers did not arrive in time")??;
-    let (mut times, mut arrived) = (Histogram::new(), 0);
+    let mut times = Histogram::new();
+    let mut arrived = 0;
     for result in &results {
         times.add(&result.0);
         arrived += result.1;
@@ -157,7 +159,8 @@ pub(crate) async fn measure(
 
 /// Returns the times of the measured messages, and the number of those that arrived in the span.
 async fn talk(mut pair: [Person; 2], mut pace: Pace, span: Span) -> Result<(Histogram, u64)> {
-    let (mut times, mut arrived) = (Histogram::new(), 0);
+    let mut times = Histogram::new();
+    let mut arrived = 0;
     for (number, speaker) in (1..).zip([0, 1].into_iter().cycle()) {
         pair[speaker].start_typing();
         let Some(due) = during(&mut pair, pace.next()).await? else { break };

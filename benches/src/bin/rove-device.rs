@@ -162,7 +162,8 @@ async fn report_messages(conversation: Conversation, index: usize, mut after: Se
             let page = conversation.events_after(after, PAGE).await?;
             after = page.last().map_or(whole, |last| last.seq.min(whole));
             for event in page.iter().filter(|event| event.seq <= whole) {
-                let (text, position) = (event.text().unwrap_or_default(), event.seq.0);
+                let text = event.text().unwrap_or_default();
+                let position = event.seq.0;
                 report(json!({ "event": "received", "conversation": index, "position": position, "text": text }))?;
             }
         }
@@ -172,7 +173,8 @@ async fn report_messages(conversation: Conversation, index: usize, mut after: Se
 
 /// Reports each new session, and the rest of the trace as notes.
 async fn report_trace(client: Client) -> Result {
-    let (mut updates, mut shown) = (client.trace_updates(), 0);
+    let mut updates = client.trace_updates();
+    let mut shown = 0;
     loop {
         updates.borrow_and_update();
         for entry in client.trace().into_iter().filter(move |entry| entry.number > shown) {

@@ -36,7 +36,8 @@ async fn seed(server: &ServerAddress, store: PathBuf, unread: &[u64]) -> Result 
     let writer = Client::sign_up(server, "writer", PASSWORD, Options::new(StoreLocation::Memory)).await?;
     for unread in unread {
         let id = writer.create_group(&unread.to_string(), &[reader.account()]).await?;
-        let (written, read) = (writer.open_conversation(id).await?, reader.open_conversation(id).await?);
+        let written = writer.open_conversation(id).await?;
+        let read = reader.open_conversation(id).await?;
         reader.accept(id).await?;
         let mut seqs = Vec::new();
         for number in 0..MESSAGES {
@@ -65,13 +66,15 @@ async fn show(store: &Path) -> Result {
     let started = Instant::now();
     let phone = Phone::new(Options::new(StoreLocation::File(store.to_owned())), Arc::new(NoJobs));
     let client = phone.client().await?.ok_or("the store has no account")?;
-    let (mut feed, mut page) = (client.conversations(Filter::All), Vec::new());
+    let mut feed = client.conversations(Filter::All);
+    let mut page = Vec::new();
     for change in feed.next().await? {
         change.apply(&mut page);
     }
     let list_ms = started.elapsed().as_secs_f64() * 1_000.0;
     client.total_unread().next().await?;
-    let (whole_ms, peak_kb) = (started.elapsed().as_secs_f64() * 1_000.0, peak_kb()?);
+    let whole_ms = started.elapsed().as_secs_f64() * 1_000.0;
+    let peak_kb = peak_kb()?;
     let all = client.conversation_list();
     if !all.iter().take(100).eq(&page) {
         return Err("the first rows differ from the whole list".into());

@@ -87,7 +87,8 @@ impl Backend {
     }
 
     async fn call(&self, number: usize, method: Method, path: &str, body: &Value) -> Result<Value, LoadError> {
-        let (body, started) = (Bytes::from(body.to_string()), Instant::now());
+        let body = Bytes::from(body.to_string());
+        let started = Instant::now();
         loop {
             let request = Request::builder().method(&method).uri(format!("https://localhost/v1/app/{path}"));
             let request = request.header("authorization", &self.authorization);

@@ -16,7 +16,9 @@ const PAGE: usize = 4_096;
 /// the times until a majority was synced. Blocks the thread.
 pub fn majority_syncs(dir: &Path, files: usize, time: Duration) -> io::Result<Histogram> {
     let files = (0..files).map(|_| tempfile::tempfile_in(dir)).collect::<io::Result<Vec<_>>>()?;
-    let (started, barrier, is_over) = (Instant::now(), Barrier::new(files.len()), AtomicBool::new(false));
+    let started = Instant::now();
+    let barrier = Barrier::new(files.len());
+    let is_over = AtomicBool::new(false);
     // A thread continues after an error, because the others wait for it in each round.
     let write = |mut file: &File| {
         let mut rounds = Vec::new();

@@ -102,8 +102,11 @@ impl Echo {
     /// Sends posts at this pace and receives their echoes, with at most `window` in flight. An echo
     /// counts as an acknowledgement.
     pub async fn run(mut self, mut pace: Pace, span: Span, window: usize) -> Result<Outcome, LoadError> {
-        let (frame, mut outcome) = (Bytes::from(sample::post(1).to_frame()), Outcome::default());
-        let (mut waiting, mut came, mut ended) = (VecDeque::<Instant>::with_capacity(window), 0, false);
+        let frame = Bytes::from(sample::post(1).to_frame());
+        let mut outcome = Outcome::default();
+        let mut waiting = VecDeque::<Instant>::with_capacity(window);
+        let mut came = 0;
+        let mut ended = false;
         while !(ended && waiting.is_empty()) {
             tokio::select! {
                 biased;

@@ -26,7 +26,8 @@ pub async fn receive_posts(
 ) -> Result<(), LoadError> {
     let frames = &mut conversation.stream.frames;
     let mut received = Received { writer, posts: 0, last: None };
-    let (mut end, mut may_change) = (*total.borrow_and_update(), true);
+    let mut end = *total.borrow_and_update();
+    let mut may_change = true;
     while received.posts < end {
         tokio::select! {
             biased;

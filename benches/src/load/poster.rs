@@ -233,7 +233,9 @@ impl Poster {
     /// Encodes posts until the window is full or no more are due. `first` is the time of a post
     /// that is due already.
     fn fill(&mut self, first: Option<Instant>) -> Vec<u8> {
-        let (mut out, mut first, now) = (Vec::new(), first, Instant::now());
+        let mut out = Vec::new();
+        let mut first = first;
+        let now = Instant::now();
         let first_number = self.next;
         while self.waiting.len() < self.window {
             let to_repeat = self.to_repeat.pop_front();
@@ -366,13 +368,17 @@ mod tests {
     }
 
     fn posted(number: u64) -> RawFrame {
-        let (message_id, seq, time_ms) = (MessageId(number), Seq(number), 0);
+        let message_id = MessageId(number);
+        let seq = Seq(number);
+        let time_ms = 0;
         let body = Posted { post_no: PostNo(number), seq, message_id, time_ms }.encode_body().into();
         RawFrame { frame_type: FrameType::Posted, body }
     }
 
     fn busy(number: u64, expected: u64) -> RawFrame {
-        let (post_no, expected, code) = (PostNo(number), PostNo(expected), ErrorCode::Busy);
+        let post_no = PostNo(number);
+        let expected = PostNo(expected);
+        let code = ErrorCode::Busy;
         let refused = Refused { post_no, code, consumed: false, expected, retry_after_ms: 5 };
         RawFrame { frame_type: FrameType::Refused, body: refused.encode_body().into() }
     }

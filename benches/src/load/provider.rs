@@ -55,7 +55,8 @@ impl Provider {
     /// Returns the lines of configuration with which a node trusts this provider.
     pub fn keys(&self) -> String {
         // A string of JSON is also one of TOML.
-        let (issuer, ca) = (&self.issuer, json!(self.certificate.path().to_string_lossy()));
+        let issuer = &self.issuer;
+        let ca = json!(self.certificate.path().to_string_lossy());
         format!("oidc = {{ issuer = \"{issuer}\", client_ids = [\"{CLIENT_ID}\"], sign_up = true, ca = {ca} }}")
     }
 

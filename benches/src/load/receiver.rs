@@ -59,8 +59,11 @@ impl Receiver {
         let Https { listener, address, acceptor, certificate } = Https::listen(dir).await?;
         let push_key = NamedTempFile::new_in(dir)?;
         std::fs::write(&push_key, rcgen::KeyPair::generate().map_err(io::Error::other)?.serialize_pem())?;
-        let (answer, received) = (watch::Sender::new(Answer::Accept), watch::Sender::new(Received::default()));
-        let (answers, tally, mut server) = (answer.subscribe(), received.clone(), JoinSet::new());
+        let answer = watch::Sender::new(Answer::Accept);
+        let received = watch::Sender::new(Received::default());
+        let answers = answer.subscribe();
+        let tally = received.clone();
+        let mut server = JoinSet::new();
         server.spawn(async move {
             let mut connections = JoinSet::new();
             while let Ok((stream, _)) = listener.accept().await {
@@ -101,7 +104,8 @@ impl Receiver {
     /// # Errors
     /// Fails if an event is missing or out of order.
     pub async fn wait_for(&self, messages: u64) -> Result<(), LoadError> {
-        let (mut changes, mut progress) = (self.received.subscribe(), Progress::new("receiving webhooks"));
+        let mut changes = self.received.subscribe();
+        let mut progress = Progress::new("receiving webhooks");
         loop {
             let arrived = {
                 let received = changes.borrow_and_update();
@@ -149,7 +153,8 @@ async fn serve(
     stream.set_nodelay(true)?;
     let mut stream = BufReader::new(acceptor.accept(stream).await?);
     loop {
-        let (mut head, mut body) = (String::new(), Vec::new());
+        let mut head = String::new();
+        let mut body = Vec::new();
         while stream.read_line(&mut head).await? > "\r\n".len() {}
         let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse::<u64>().ok());
         let Some(length) = length else { return Ok(()) };

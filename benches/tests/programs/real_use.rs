@@ -42,7 +42,8 @@ fn every_speaker_of_a_log_gets_the_lines_of_the_others() {
 #[test]
 fn a_filled_store_is_used_again_and_does_not_change() {
     let dir = tempfile::tempdir().unwrap();
-    let (keep, contents) = (["--keep", dir.path().to_str().unwrap()], dir.path().join("contents.json"));
+    let keep = ["--keep", dir.path().to_str().unwrap()];
+    let contents = dir.path().join("contents.json");
     // The second run checks each seq, so it fails if the first one has changed the store.
     let accounts = [(); 2].map(|()| {
         let report = report_with("history --messages 400 --seconds 2 --warm-up 0", &keep);
@@ -55,7 +56,8 @@ fn a_filled_store_is_used_again_and_does_not_change() {
 #[test]
 fn the_table_of_aims_has_the_loads_that_ran() {
     let report = report("--turns 1 aims --only connect,over-floor,idle --shrink 500 --seconds 1");
-    let (figures, loads) = (&report["figures"], &report["figures"]["loads"]);
+    let figures = &report["figures"];
+    let loads = &report["figures"]["loads"];
     assert_eq!(figures["measured"], 5, "{report:#}");
     assert!(loads["connect.few_bytes"].as_f64() > Some(0.0), "{report:#}");
     assert!(loads["over-floor.floor_ms"].as_f64() > Some(0.0), "{report:#}");

@@ -21,7 +21,8 @@ pub(crate) fn report_with(load: &str, more: &[&str]) -> Value {
     let server = bench.with_file_name("rove-server");
     assert!(server.exists(), "{} is not built: run `cargo build --workspace` first", server.display());
     let dir = tempfile::tempdir().unwrap();
-    let (data, json) = (dir.path().join("data"), dir.path().join("report.json"));
+    let data = dir.path().join("data");
+    let json = dir.path().join("report.json");
     std::fs::create_dir(&data).unwrap();
     let place = [Path::new("--dir"), &data, Path::new("--json"), &json];
     let ended = Command::new(bench).args(load.split(' ')).args(more).args(place).output().unwrap();

@@ -61,7 +61,8 @@ fn until<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
 /// that no process or file is left.
 fn leaves_nothing_behind(signal: Signal) {
     let dir = tempfile::tempdir().unwrap();
-    let (server, data) = (dir.path().join("server"), dir.path().join("data"));
+    let server = dir.path().join("server");
+    let data = dir.path().join("data");
     std::fs::create_dir(&data).unwrap();
     std::fs::write(&server, SERVER).unwrap();
     std::fs::set_permissions(&server, std::fs::Permissions::from_mode(0o755)).unwrap();

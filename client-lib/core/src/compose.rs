@@ -125,7 +125,8 @@ fn attach(draft: Draft, caption: &str, files: Vec<Attachment>) -> Result<Draft, 
     let Some(files) = files.into_iter().map(Attachment::checked).collect::<Option<Vec<_>>>() else {
         return Err(Error::InvalidArgument("the description of a file is wrong or too long".to_owned()));
     };
-    let (body, extensions) = (files::body(caption, &files).encode_body().into(), draft.extensions.with_files(&named));
+    let body = files::body(caption, &files).encode_body().into();
+    let extensions = draft.extensions.with_files(&named);
     Ok(Draft { content_type: ContentType::Files, body, extensions, ..draft })
 }
 

@@ -205,9 +205,11 @@ impl<I: Ord + Clone, P: Ord + Clone> Feed<I, P> {
     /// Changes `order`, and returns the changes for the app.
     fn splice<T>(&mut self, splices: Vec<Splice<(P, I), T>>) -> Vec<Change<T>> {
         // `start` and `end` are indices of the old list. Earlier splices have shifted them.
-        let (mut added, mut gone) = (0, 0);
+        let mut added = 0;
+        let mut gone = 0;
         let change = |splice: Splice<(P, I), T>| {
-            let (at, remove) = (splice.start + added - gone, splice.end - splice.start);
+            let at = splice.start + added - gone;
+            let remove = splice.end - splice.start;
             added += splice.items.len();
             gone += remove;
             self.order.splice(at..at + remove, splice.ranks);
@@ -297,10 +299,8 @@ mod tests {
         }
         world.look();
         world.set(3, Some((0, 'b')));
-        let (up, down) = (
-            Change::Splice { at: 0, remove: 0, insert: vec![(3, 'b')] },
-            Change::Splice { at: 4, remove: 1, insert: vec![] },
-        );
+        let up = Change::Splice { at: 0, remove: 0, insert: vec![(3, 'b')] };
+        let down = Change::Splice { at: 4, remove: 1, insert: vec![] };
         assert_eq!(world.look(), [up, down]);
     }
 

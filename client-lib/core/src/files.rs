@@ -102,8 +102,8 @@ fn is_web_address(url: &str) -> bool {
 
 /// Returns the caption and the files of a message, or `None` if its claims cannot be true.
 pub fn attachments(body: &Bytes, extensions: &Extensions) -> Option<(String, Vec<Attachment>)> {
-    let (Attachments { caption, files: infos }, files) =
-        (Attachments::decode_body(body.clone()).ok()?, extensions.files().ok()?);
+    let Attachments { caption, files: infos } = Attachments::decode_body(body.clone()).ok()?;
+    let files = extensions.files().ok()?;
     if files.len() != infos.len() {
         return None;
     }

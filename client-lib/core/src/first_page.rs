@@ -38,7 +38,8 @@ pub fn answers(command: &Command) -> Option<Command> {
 }
 
 fn selects_all(query: &ConversationQuery) -> bool {
-    let (limit, notes_title) = (query.limit, query.notes_title.clone());
+    let limit = query.limit;
+    let notes_title = query.notes_title.clone();
     *query == ConversationQuery { notes_title, limit, ..ConversationQuery::new("") }
 }
 

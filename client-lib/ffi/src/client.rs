@@ -79,7 +79,8 @@ impl Client {
         password: String,
         options: Options,
     ) -> Result<Self, RoveError> {
-        let (server, options) = (server.parse::<ServerAddress>()?, options.try_into()?);
+        let server = server.parse::<ServerAddress>()?;
+        let options = options.try_into()?;
         let address = server.nodes().join(", ");
         let client = async move { RustClient::sign_up(&server, &handle, &password, options).await };
         run(client.map_err(move |error| RoveError::entering(error, &address))).await.map(Self::new)
@@ -92,7 +93,8 @@ impl Client {
     /// account or the password is wrong.
     #[uniffi::constructor]
     pub async fn log_in(server: String, handle: String, password: String, options: Options) -> Result<Self, RoveError> {
-        let (server, options) = (server.parse::<ServerAddress>()?, options.try_into()?);
+        let server = server.parse::<ServerAddress>()?;
+        let options = options.try_into()?;
         let address = server.nodes().join(", ");
         let client = async move { RustClient::log_in(&server, &handle, &password, options).await };
         run(client.map_err(move |error| RoveError::entering(error, &address))).await.map(Self::new)
@@ -111,7 +113,8 @@ impl Client {
         handle: Option<String>,
         options: Options,
     ) -> Result<Self, RoveError> {
-        let (server, options) = (server.parse::<ServerAddress>()?, options.try_into()?);
+        let server = server.parse::<ServerAddress>()?;
+        let options = options.try_into()?;
         let address = server.nodes().join(", ");
         let client =
             async move { RustClient::log_in_with_id_token(&server, &id_token, handle.as_deref(), options).await };
@@ -129,8 +132,10 @@ impl Client {
         password: Option<String>,
         id_token: Option<String>,
     ) -> Result<Self, RoveError> {
-        let (server, options) = (server.parse::<ServerAddress>()?, options.try_into()?);
-        let (address, proof) = (server.nodes().join(", "), proof(password, id_token)?);
+        let server = server.parse::<ServerAddress>()?;
+        let options = options.try_into()?;
+        let address = server.nodes().join(", ");
+        let proof = proof(password, id_token)?;
         let client = async move { RustClient::log_in_again(&server, &handle, proof, options).await };
         run(client.map_err(move |error| RoveError::entering(error, &address))).await.map(Self::new)
     }
@@ -184,7 +189,8 @@ impl Client {
     pub async fn state_after(&self, seen: ConnectionState) -> Result<ConnectionState, RoveError> {
         let client = self.get()?;
         wait(async move {
-            let (mut states, mut now) = (client.state(), None);
+            let mut states = client.state();
+            let mut now = None;
             _ = states.wait_for(|state| *now.insert(shown(state, client.outage())) != seen || is_closed(state)).await;
             now.filter(|now| *now != seen).ok_or_else(|| RoveError::closed("the client"))
         })
@@ -206,7 +212,8 @@ impl Client {
     /// Returns the list of conversations as a feed: favourites first, then by the newest message.
     #[uniffi::method(default(filter = None))]
     pub fn conversations(&self, filter: Option<Filter>) -> Result<Arc<ConversationFeed>, RoveError> {
-        let (client, filter) = (self.get()?, take(&filter.unwrap_or(Filter::All))?);
+        let client = self.get()?;
+        let filter = take(&filter.unwrap_or(Filter::All))?;
         Ok(ConversationFeed::new(client.conversations(filter), client, ()))
     }
 
@@ -228,7 +235,8 @@ impl Client {
         notes_title: String,
         limit: i32,
     ) -> Result<Arc<ConversationFeed>, RoveError> {
-        let (client, filter) = (self.get()?, take(&filter.unwrap_or(Filter::All))?);
+        let client = self.get()?;
+        let filter = take(&filter.unwrap_or(Filter::All))?;
         let query = conversation_query(&text, (filter, take(&ids)?, mentions, writable, notes_title, take(&limit)?));
         Ok(ConversationFeed::new(client.find_conversations(query), client, ()))
     }
@@ -282,7 +290,8 @@ impl Client {
         members: Vec<String>,
         history: History,
     ) -> Result<Arc<Conversation>, RoveError> {
-        let (members, history): (Vec<AccountId>, rove_client::History) = (take(&members)?, take(&history)?);
+        let members: Vec<AccountId> = take(&members)?;
+        let history: rove_client::History = take(&history)?;
         self.opened(|client| async move { client.create_group_with(&title, &members, history).await }).await
     }
 

@@ -158,16 +158,21 @@ impl Conversation {
     /// it has the last `items` items.
     #[uniffi::method(default(items = 50))]
     pub async fn timeline(&self, items: i32) -> Result<Arc<TimelineFeed>, RoveError> {
-        let (conversation, items) = (self.get()?, take(&items)?);
-        let (client, id) = (conversation.client().clone(), conversation.id());
+        let conversation = self.get()?;
+        let items = take(&items)?;
+        let client = conversation.client().clone();
+        let id = conversation.id();
         Ok(TimelineFeed::new(run(async move { conversation.timeline(items).await }).await?, client, id))
     }
 
     /// Returns the timeline around a position as a feed, at first with about `items` items.
     #[uniffi::method(default(items = 50))]
     pub async fn timeline_at(&self, position: i64, items: i32) -> Result<Arc<TimelineFeed>, RoveError> {
-        let (conversation, seq, items) = (self.get()?, take(&position)?, take(&items)?);
-        let (client, id) = (conversation.client().clone(), conversation.id());
+        let conversation = self.get()?;
+        let seq = take(&position)?;
+        let items = take(&items)?;
+        let client = conversation.client().clone();
+        let id = conversation.id();
         Ok(TimelineFeed::new(run(async move { conversation.timeline_at(seq, items).await }).await?, client, id))
     }
 
@@ -175,16 +180,20 @@ impl Conversation {
     /// Without one, the feed has the last items. Report the items on the screen with `mark_seen`.
     #[uniffi::method(default(thread = None, items = 50))]
     pub async fn unread_timeline(&self, thread: Option<i64>, items: i32) -> Result<Arc<TimelineFeed>, RoveError> {
-        let (conversation, items) = (self.get()?, take(&items)?);
+        let conversation = self.get()?;
+        let items = take(&items)?;
         let thread = take(&thread)?;
-        let (client, id) = (conversation.client().clone(), conversation.id());
+        let client = conversation.client().clone();
+        let id = conversation.id();
         Ok(TimelineFeed::new(run(async move { conversation.unread_timeline(thread, items).await }).await?, client, id))
     }
 
     /// Returns a thread as a feed: the message at the position `root`, then its replies.
     pub async fn thread(&self, root: i64) -> Result<Arc<TimelineFeed>, RoveError> {
-        let (conversation, root) = (self.get()?, take(&root)?);
-        let (client, id) = (conversation.client().clone(), conversation.id());
+        let conversation = self.get()?;
+        let root = take(&root)?;
+        let client = conversation.client().clone();
+        let id = conversation.id();
         Ok(TimelineFeed::new(run(async move { conversation.thread(root).await }).await?, client, id))
     }
 

@@ -56,7 +56,8 @@ impl RoveError {
     /// Converts an error of signing up or logging in at the server `address`. `Unauthenticated`
     /// means a wrong password there, and not a revoked device.
     pub(crate) fn entering(error: Error, address: &str) -> Self {
-        let (code, reason) = (error.code().show(), error.to_string());
+        let code = error.code().show();
+        let reason = error.to_string();
         if error.is_signed_out() {
             return Self::Refused { code, reason, retry_after_ms: 0, obstacle: None };
         }

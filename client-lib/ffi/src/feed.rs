@@ -308,10 +308,14 @@ mod tests {
     #[test]
     fn loops_get_the_right_list_and_a_single_one_gets_every_number() {
         for mut steps in 0..5_usize.pow(6) {
-            let (mut given, mut items, mut pending) = (Given::new(), Vec::new(), vec![Change::Reset(Vec::new())]);
-            let (mut loops, mut single) = ([(0, Vec::new()), (0, Vec::new())], true);
+            let mut given = Given::new();
+            let mut items = Vec::new();
+            let mut pending = vec![Change::Reset(Vec::new())];
+            let mut loops = [(0, Vec::new()), (0, Vec::new())];
+            let mut single = true;
             for item in 0..6 {
-                let (step, cancelled) = (steps % 5 / 2, steps % 5 % 2 == 1);
+                let step = steps % 5 / 2;
+                let cancelled = steps % 5 % 2 == 1;
                 steps /= 5;
                 let Some((received, list)) = loops.get_mut(step) else {
                     pending.push(Change::Splice { at: items.len(), remove: 0, insert: vec![item] });

@@ -284,15 +284,20 @@ impl Conversation {
 
     /// Returns the preview of the file at `index` in `files` of an item, if it has a valid one.
     pub async fn preview(&self, item: String, index: i32) -> Result<Option<Thumbnail>, RoveError> {
-        let (conversation, item, index) = (self.get()?, take::<_, ItemId>(&item)?, unsigned(index)?);
+        let conversation = self.get()?;
+        let item = take::<_, ItemId>(&item)?;
+        let index = unsigned(index)?;
         wait(async move { Ok(conversation.preview(item, index).await?.map(Thumbnail::from)) }).await
     }
 
     /// Returns up to `length` bytes of a file from `offset` on, at most 16 MiB. Only this part is
     /// downloaded, so a video player can begin in the middle.
     pub async fn read_file(&self, item: String, index: i32, offset: i64, length: i32) -> Result<Vec<u8>, RoveError> {
-        let (conversation, item, index) = (self.get()?, take::<_, ItemId>(&item)?, unsigned(index)?);
-        let (offset, length): (u64, u64) = (unsigned(offset)?, unsigned(length)?);
+        let conversation = self.get()?;
+        let item = take::<_, ItemId>(&item)?;
+        let index = unsigned(index)?;
+        let offset: u64 = unsigned(offset)?;
+        let length: u64 = unsigned(length)?;
         wait(async move { Ok(conversation.read_file(item, index, offset..offset + length).await?.into()) }).await
     }
 
@@ -307,7 +312,9 @@ impl Conversation {
         path: String,
         listener: Option<Arc<dyn SaveListener>>,
     ) -> Result<String, RoveError> {
-        let (conversation, item, index) = (self.get()?, take::<_, ItemId>(&item)?, unsigned(index)?);
+        let conversation = self.get()?;
+        let item = take::<_, ItemId>(&item)?;
+        let index = unsigned(index)?;
         let progress =
             move |done: u64, total: u64| listener.iter().for_each(|to| to.progress(done.show(), total.show()));
         let saved = wait(async move { Ok(conversation.save_file(item, index, path, progress).await?) }).await?;
@@ -338,7 +345,8 @@ impl Client {
 
     /// Returns the avatar of an account. Call it again when `avatar` of the account changes.
     pub async fn avatar(&self, account: String) -> Result<Option<Thumbnail>, RoveError> {
-        let (client, account) = (self.get()?, take(&account)?);
+        let client = self.get()?;
+        let account = take(&account)?;
         wait(async move { Ok(client.avatar(account).await?.map(Thumbnail::from)) }).await
     }
 }

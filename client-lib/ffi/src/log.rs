@@ -173,7 +173,8 @@ impl Subscriber for Lines {
     fn event(&self, event: &Event<'_>) {
         let mut text = Text(String::new());
         event.record(&mut text);
-        let (level, target) = ((*event.metadata().level()).into(), event.metadata().target().to_owned());
+        let level = (*event.metadata().level()).into();
+        let target = event.metadata().target().to_owned();
         let line = LogLine { time_ms: now_ms(), level, target, text: text.0 };
         let is_taken = RUNNING.lock().as_ref().is_none_or(|running| running.lines.try_send(line).is_ok());
         if !is_taken {

@@ -231,7 +231,8 @@ impl Phone {
     /// and sends the queue like `Phone::run_job`. The posts that are left get a job. Nothing is
     /// queued after an error.
     pub async fn reply(&self, conversation: String, text: String, timeout_ms: i32) -> Result<Unsent, RoveError> {
-        let (phone, id) = (self.0.clone(), take(&conversation)?);
+        let phone = self.0.clone();
+        let id = take(&conversation)?;
         Ok(run(async move { phone.reply(id, &text, duration(timeout_ms)).await }).await?.show())
     }
 
@@ -267,7 +268,8 @@ impl Phone {
     /// The call starts no client, and learns of changes only while the client is connected. Cancel
     /// it when the notification is replaced.
     pub async fn outdated(&self, conversation: String, shown: HashMap<i64, String>) -> Result<Vec<i64>, RoveError> {
-        let (phone, id) = (self.0.clone(), take(&conversation)?);
+        let phone = self.0.clone();
+        let id = take(&conversation)?;
         let shown: Vec<_> = shown.into_iter().map(|(at, text)| (Seq(at.max(0).unsigned_abs()), text)).collect();
         let outdated = wait(async move { Ok(phone.outdated(id, &shown).await) }).await?;
         Ok(outdated.iter().map(|seq| seq.0.show()).collect())

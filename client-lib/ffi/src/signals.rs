@@ -25,7 +25,8 @@ impl Signals {
 impl Signals {
     /// Waits for the next signal. Returns nothing if this object or the client is closed.
     pub async fn next(&self) -> Result<Option<Signal>, RoveError> {
-        let (Ok(mut signals), closed) = (self.slot.get(), self.closed.clone()) else { return Ok(None) };
+        let Ok(mut signals) = self.slot.get() else { return Ok(None) };
+        let closed = self.closed.clone();
         wait(async move { Ok(closed.run_until_cancelled(signals.next()).await.and_then(Result::ok).show()) }).await
     }
 

@@ -40,7 +40,8 @@ fn signed(leaf: &Leaf) -> Vec<u8> {
 
 /// Returns the credential of this device, and the key of its leaf.
 pub(crate) fn make(me: &Signer) -> (CredentialWithKey, Key) {
-    let (identity, key) = (Key::new(&me.identity), Key::new(&me.leaf));
+    let identity = Key::new(&me.identity);
+    let key = Key::new(&me.leaf);
     let leaf = Leaf { account: me.account, device: me.device, key: key.public(), identity: identity.public() };
     let signature = identity.0.sign(&signed(&leaf)).to_bytes();
     let bytes = [&me.account.0.to_be_bytes()[..], &me.device.0.to_be_bytes(), &leaf.identity, &signature].concat();
@@ -54,7 +55,8 @@ fn split(credential: &Credential, key: &[u8]) -> Option<(Leaf, Signature)> {
     let (account, rest) = credential.serialized_content().split_first_chunk()?;
     let (device, rest) = rest.split_first_chunk()?;
     let (identity, signature) = rest.split_first_chunk()?;
-    let (account, device) = (AccountId(u64::from_be_bytes(*account)), DeviceId(u64::from_be_bytes(*device)));
+    let account = AccountId(u64::from_be_bytes(*account));
+    let device = DeviceId(u64::from_be_bytes(*device));
     let leaf = Leaf { account, device, key: key.try_into().ok()?, identity: *identity };
     Some((leaf, Signature::from_slice(signature).ok()?))
 }

@@ -110,7 +110,8 @@ pub(crate) fn select(
     removed: &[LeafNodeIndex],
     claims: &[Claimed],
 ) -> (Vec<DeviceId>, Vec<KeyPackage>) {
-    let (mut devices, mut packages) = (Vec::new(), Vec::new());
+    let mut devices = Vec::new();
+    let mut packages = Vec::new();
     if claims.is_empty() {
         return (devices, packages);
     }

@@ -136,8 +136,10 @@ fn parentheses(text: &str) -> (&str, &str, &str) {
 
 impl Member {
     fn new(name: &str, type_: &str, default: Option<&str>) -> Self {
-        let ((name, web_name), default) = (names(name), default.map(str::to_owned));
-        let (web_name, type_) = (lines::camel(web_name), Type::parse(type_));
+        let (name, web_name) = names(name);
+        let default = default.map(str::to_owned);
+        let web_name = lines::camel(web_name);
+        let type_ = Type::parse(type_);
         Self { docs: vec![], name, web_name, type_, default, body: None, arguments: vec![], modifiers: vec![] }
     }
 

@@ -66,9 +66,11 @@ pub(crate) fn select(source: &str, platform: Platform, expressions: Platform) ->
             _ => joined.push((number, text.to_owned())),
         }
     }
-    let (mut lines, mut docs) = (Vec::<Line>::new(), Vec::new());
+    let mut lines = Vec::<Line>::new();
+    let mut docs = Vec::new();
     for (number, text) in joined {
-        let (is_member, text) = (text.starts_with(' '), text.trim());
+        let is_member = text.starts_with(' ');
+        let text = text.trim();
         if let Some(doc) = text.strip_prefix("///").map(str::trim) {
             let (named, doc) = Platform::strip(doc).unwrap_or((vec![platform], doc));
             docs.extend(is_own(&named).then(|| doc.to_owned()));

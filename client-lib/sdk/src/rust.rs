@@ -14,11 +14,14 @@ const ALLOW: &str =
 const COMMENT_WIDTH: usize = 96;
 
 pub(crate) fn files(all: &Definition) -> Vec<(String, String)> {
-    let (mut files, mut app, mut conversions) = (Vec::new(), String::new(), String::new());
+    let mut files = Vec::new();
+    let mut app = String::new();
+    let mut conversions = String::new();
     for item in &all.items {
         match item.kind {
             Kind::Calls | Kind::Feeds => {
-                let (name, code) = (item.name.to_lowercase(), group(all, item));
+                let name = item.name.to_lowercase();
+                let code = group(all, item);
                 let code = format!("{ALLOW}\nmod {name}_calls {{\nuse super::*;\nuse crate::types::*;\n{code}}}\n");
                 files.push((format!("{name}.rs"), code));
             }
@@ -82,7 +85,8 @@ fn show(type_: &Type, expression: &str) -> String {
 }
 
 fn declaration(all: &Definition, item: &Item) -> String {
-    let (name, about) = (&item.name, docs(&item.docs));
+    let name = &item.name;
+    let about = docs(&item.docs);
     match (all.platform, item.kind) {
         (Web | C, Kind::Enum | Kind::Record) => format!("pub enum {name} {{}}\n"),
         (Web | C, Kind::Feeds) => {
@@ -114,14 +118,16 @@ fn declaration(all: &Definition, item: &Item) -> String {
 }
 
 fn impl_show(all: &Definition, item: &Item, body: &str) -> String {
-    let (app, source) = (format!("app::{}", item.name), source(item));
+    let app = format!("app::{}", item.name);
+    let source = source(item);
     let result = if all.platform == Native { &app } else { "Value" };
     format!("impl Show<{app}> for {source} {{\nfn show(&self) -> {result} {{\n{body}\n}}\n}}\n")
 }
 
 /// `body` converts `given`.
 fn impl_take(all: &Definition, item: &Item, body: &str) -> String {
-    let (name, source) = (&item.name, source(item));
+    let name = &item.name;
+    let source = source(item);
     let (trait_, function) = match all.platform {
         Native => (format!("Take<'_, app::{name}>"), format!("take(given: &app::{name}) -> Result<Self, Error>")),
         _ => ("FromValue<'_>".to_owned(), "from_value(given: &Value) -> Option<Self>".to_owned()),
@@ -130,8 +136,12 @@ fn impl_take(all: &Definition, item: &Item, body: &str) -> String {
 }
 
 fn enum_conversions(all: &Definition, item: &Item) -> String {
-    let (name, source) = (&item.name, source(item));
-    let (mut shows, mut others, mut takes, mut is_argument) = (String::new(), String::new(), String::new(), true);
+    let name = &item.name;
+    let source = source(item);
+    let mut shows = String::new();
+    let mut others = String::new();
+    let mut takes = String::new();
+    let mut is_argument = true;
     for variant in &item.members {
         let app = match all.platform {
             Native => format!("app::{name}::{}", variant.name),
@@ -256,7 +266,8 @@ fn group(all: &Definition, group: &Item) -> String {
         return format!("#[uniffi::export]\nimpl {name} {{\n{}}}\n", each(&group.members, |it| method(all, group, it)));
     }
     let arms = each(&group.members, |call| {
-        let (takes, body) = (each(&call.arguments, |it| take(all, it, false)), expression(all, group, call));
+        let takes = each(&call.arguments, |it| take(all, it, false));
+        let body = expression(all, group, call);
         let started = if group.kind == Kind::Feeds {
             if all.platform == C { format!("Box::pin(async move {{ Ok({body}) }})") } else { body }
         } else if call.is("local") {
@@ -301,7 +312,8 @@ fn group(all: &Definition, group: &Item) -> String {
 
 /// Returns a method for UniFFI.
 fn method(all: &Definition, group: &Item, call: &Member) -> String {
-    let (mut arguments, mut about) = (Vec::new(), docs(&call.docs));
+    let mut arguments = Vec::new();
+    let mut about = docs(&call.docs);
     for argument in &call.arguments {
         arguments.extend_from_slice(all.flattened(argument).map_or(std::slice::from_ref(argument), |it| &it.members));
     }
@@ -314,14 +326,16 @@ fn method(all: &Definition, group: &Item, call: &Member) -> String {
     if !defaults.is_empty() {
         about.extend([format!("#[uniffi::method(default({}))]\n", defaults.join(", "))]);
     }
-    let (takes, mut body) = (each(&call.arguments, |it| take(all, it, false)), expression(all, group, call));
+    let takes = each(&call.arguments, |it| take(all, it, false));
+    let mut body = expression(all, group, call);
     if !call.is("local") && !body.contains(".await") {
         body += ".await?";
     }
     let work = format!("{takes}Ok::<_, RoveError>({})", show(&call.type_, &body));
     let (kind, work) =
         if call.is("local") { ("fn", work) } else { ("async fn", format!("run(async move {{\n{work}\n}}).await")) };
-    let (name, result) = (&call.name, shown(&call.type_));
+    let name = &call.name;
+    let result = shown(&call.type_);
     let arguments = each(&arguments, |argument| format!(", {}: {}", argument.name, shown(&argument.type_)));
     format!(
         "{about}pub {kind} {name}(&self{arguments}) -> Result<{result}, RoveError> {{\n\

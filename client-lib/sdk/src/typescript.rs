@@ -167,9 +167,11 @@ fn wrapped(indent: &str, start: &str, entries: &[String], end: &str) -> String {
 }
 
 fn method(all: &Definition, class: &str, call: &Member) -> String {
-    let (mut parameters, mut passed) = (Vec::new(), Vec::new());
+    let mut parameters = Vec::new();
+    let mut passed = Vec::new();
     for argument in &call.arguments {
-        let (name, flat) = (&argument.web_name, all.flattened(argument));
+        let name = &argument.web_name;
+        let flat = all.flattened(argument);
         parameters.push(match &argument.default {
             Some(value) => format!("{name} = {value}"),
             None if flat.is_some_and(|item| item.members.iter().all(Member::is_optional)) => {

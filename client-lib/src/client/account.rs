@@ -131,7 +131,8 @@ impl Client {
                 Box::new(|api| api.log_in(credentials))
             }
             Proof::IdToken(id_token) => {
-                let (handle, device_name) = ((!handle.is_empty()).then(|| handle.to_owned()), device_name(&options));
+                let handle = (!handle.is_empty()).then(|| handle.to_owned());
+                let device_name = device_name(&options);
                 let log_in = IdTokenLogIn { server: server.to_string(), id_token, handle, device_name };
                 Box::new(|api| api.log_in_with_id_token(log_in))
             }

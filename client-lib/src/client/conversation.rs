@@ -106,7 +106,8 @@ impl Conversation {
     /// wait until then.
     pub(super) async fn compose(&self, message: Message) -> Result<PostHandle, Error> {
         let _composing = Composing::new(&self.client);
-        let (client, id) = (self.client.clone(), self.id);
+        let client = self.client.clone();
+        let id = self.id;
         let turn = client.inner.turn(id).await;
         let compose = async move {
             let queued = queue(&client, client.api().compose(id, message).await);

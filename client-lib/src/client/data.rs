@@ -107,7 +107,8 @@ impl Conversation {
 
     /// Returns the signals of the other members from now on.
     pub fn signals(&self) -> Signals {
-        let (shows, open) = (Shows::Signals(self.id()), Some(self.clone()));
+        let shows = Shows::Signals(self.id());
+        let open = Some(self.clone());
         Signals(Feed::open(self.client(), shows, self.updates(), open, |core, id| as_list(core.next_signal(id))))
     }
 }

@@ -61,7 +61,8 @@ impl Client {
     /// Starts the background work on the history's archives, which ends with the client.
     pub(super) fn keep_archives(&self) {
         if IS_BUILT {
-            let (api, stop) = (Api(Native(self.inner.clone())), self.inner.stop.clone());
+            let api = Api(Native(self.inner.clone()));
+            let stop = self.inner.stop.clone();
             self.inner.spawn(async move {
                 if api.0.0.loaded().await.is_ok() {
                     stop.run_until_cancelled(api.keep_archives()).await;
@@ -71,7 +72,8 @@ impl Client {
     }
 
     pub(super) async fn wait_until_decrypted(&self) -> Result<(), Error> {
-        let (mut list, mut connection) = (self.inner.list.subscribe(), self.state());
+        let mut list = self.inner.list.subscribe();
+        let mut connection = self.state();
         loop {
             self.inner.wait_connected().await?;
             if has_read_all(&self.inner.client()) {

@@ -46,7 +46,8 @@ pub struct Feed<T> {
 
 impl<T> Clone for Feed<T> {
     fn clone(&self) -> Self {
-        let (open, version) = (self.open.clone(), self.version.clone());
+        let open = self.open.clone();
+        let version = self.version.clone();
         Self { open, version, take: self.take, state: self.state }
     }
 }
@@ -169,7 +170,8 @@ impl Feed<ConversationSummary> {
     }
 
     pub(crate) fn matching(client: &Client, query: ConversationQuery) -> Self {
-        let (command, version) = (|id| Command::OpenList(id, Box::new(query)), client.inner.list.subscribe());
+        let command = |id| Command::OpenList(id, Box::new(query));
+        let version = client.inner.list.subscribe();
         Self::open_with(client, command, version, None, |core, id| core.list_changes(id, wall_ms()))
     }
 

@@ -53,7 +53,8 @@ impl Client {
         self.inner.loaded().await?;
         // A read of nothing ends when all that the app has seen is in the store.
         _ = self.api().events_after(ConversationId::default(), Seq(0), 0).await;
-        let (mut all, before) = (Vec::new(), wanted.before);
+        let mut all = Vec::new();
+        let before = wanted.before;
         // An app takes a short page for the last one, so older matches replace hidden ones.
         loop {
             let page = self.search_store(&wanted).await?;
@@ -74,7 +75,9 @@ impl Client {
         loop {
             // A paused client has closed the store, so the search waits until it resumes.
             _ = state.wait_for(|state| *state != ConnectionState::Paused).await;
-            let (store, me, wanted) = (self.inner.store.clone(), self.account(), wanted.clone());
+            let store = self.inner.store.clone();
+            let me = self.account();
+            let wanted = wanted.clone();
             let searched = tokio::task::spawn_blocking(move || search(&store, me, &wanted)).await;
             let found = searched.map_err(Error::store)?;
             if found.is_ok() || *state.borrow() != ConnectionState::Paused {

@@ -404,7 +404,8 @@ mod tests {
             std::fs::write(file.path(), text).unwrap();
             Attachment::from_path(file.path()).pinned().unwrap().0
         };
-        let (emptied, empty) = (waiting("text"), waiting(""));
+        let emptied = waiting("text");
+        let empty = waiting("");
         assert!(sealed(emptied).is_err() && sealed(empty).unwrap().1.is_empty());
         let deleted = waiting("text");
         file.close().unwrap();
@@ -423,7 +424,8 @@ mod tests {
 
     #[test]
     fn the_encryption_ends_when_nobody_waits_for_it() {
-        let (folder, stop) = (Folder::new(&StoreLocation::Memory, 0), CancellationToken::new());
+        let folder = Folder::new(&StoreLocation::Memory, 0);
+        let stop = CancellationToken::new();
         stop.cancel();
         assert!(Attachment::from_bytes("a", "text").seal(&folder, &stop, None, |_| Ok(())).is_err());
     }
@@ -440,7 +442,8 @@ mod tests {
     #[test]
     fn a_video_with_the_details_of_an_app_loses_its_location() {
         let video = |index: &[u8]| [b"\0\0\0\x1cmoov", index, b"\0\0\0\0mdat frames"].concat();
-        let (located, clean) = (video(b"\0\0\0\x0aloci48\0\0\0\x0aXMP_02"), video(&b"\0\0\0\x0afree\0\0".repeat(2)));
+        let located = video(b"\0\0\0\x0aloci48\0\0\0\x0aXMP_02");
+        let clean = video(&b"\0\0\0\x0afree\0\0".repeat(2));
         let attachment = Attachment::from_bytes("a.mov", located.clone()).with_details(MediaDetails::default());
         assert_eq!((attachment.location_warning().unwrap(), sealed(attachment.clone()).unwrap().1), (None, clean));
         assert_eq!(sealed(attachment.as_file()).unwrap().1, located);

@@ -31,7 +31,9 @@ pub(super) fn seal(key: &FileKey, mut plain: impl Read, mut sealed: impl Write) 
         let mut segment = Vec::with_capacity(SEALED_SEGMENT);
         plain.by_ref().take(SEGMENT as u64).read_to_end(&mut segment).map(|_| segment)
     };
-    let (mut hash, mut size, mut segment) = (Context::new(&SHA256), 0, read()?);
+    let mut hash = Context::new(&SHA256);
+    let mut size = 0;
+    let mut segment = read()?;
     for index in 0.. {
         let next = if segment.len() == SEGMENT { read()? } else { Vec::new() };
         cipher
@@ -51,7 +53,8 @@ pub(super) fn seal(key: &FileKey, mut plain: impl Read, mut sealed: impl Write) 
 /// Decrypts the whole segments at `offset` of a ciphertext of `size` bytes. Returns `None` if one
 /// of them is not authentic.
 pub(crate) fn open(key: &FileKey, size: u64, offset: u64, sealed: &[u8]) -> Option<Vec<u8>> {
-    let (cipher, count) = (cipher(key)?, segments::count(segments::plain_size(size)?));
+    let cipher = cipher(key)?;
+    let count = segments::count(segments::plain_size(size)?);
     let mut plain = Vec::with_capacity(sealed.len());
     for (index, segment) in (offset / SEALED_SEGMENT as u64..).zip(sealed.chunks(SEALED_SEGMENT)) {
         let start = plain.len();
@@ -119,7 +122,8 @@ mod tests {
     fn rove_10_2_2_a_changed_moved_or_cut_segment_gives_no_bytes() {
         let plain = counting(3 * SEGMENT);
         let (FileRef { size, .. }, mut bytes) = sealed(&plain);
-        let (one, two) = (SEALED_SEGMENT, 2 * SEALED_SEGMENT);
+        let one = SEALED_SEGMENT;
+        let two = 2 * SEALED_SEGMENT;
         assert_eq!(open(&key(), size, one as u64, &bytes[one..]).unwrap(), plain[SEGMENT..]);
         assert_eq!(open(&key(), size, 0, &bytes[one..two]), None, "moved");
         assert_eq!(open(&key(), two as u64, 0, &bytes[..two]), None, "the file is cut after a segment");

@@ -126,7 +126,8 @@ impl Folder {
 
     /// Encrypts a file under a new key. When this returns, the ciphertext survives a power failure.
     pub(super) fn seal(&self, plain: impl Read) -> io::Result<(FileRef, FileKey)> {
-        let (outgoing, key) = (self.path.join(OUTGOING), FileKey(random_bytes()));
+        let outgoing = self.path.join(OUTGOING);
+        let key = FileKey(random_bytes());
         create_private(&outgoing)?;
         let mut partial = Partial::create(&outgoing)?;
         let file = cipher::seal(&key, plain, &mut partial)?;

@@ -125,7 +125,8 @@ impl Fetcher {
         if url.scheme() != "https" || !url.username().is_empty() || url.password().is_some() {
             return Err(not_allowed("it must begin with https:// and have no password"));
         }
-        let (host, port) = (url.host_str().unwrap_or_default().trim_matches(['[', ']']), url.port().unwrap_or(443));
+        let host = url.host_str().unwrap_or_default().trim_matches(['[', ']']);
+        let port = url.port().unwrap_or(443);
         let addresses: Vec<SocketAddr> = tokio::net::lookup_host((host, port)).await.map_err(not_found)?.collect();
         if !addresses.iter().all(|address| (self.is_allowed)(address.ip())) {
             return Err(not_allowed("it leads to an address that is not public"));
@@ -155,7 +156,8 @@ impl Head {
         let mut emitter = DefaultEmitter::default();
         // So that the text of scripts and titles does not count as tags.
         emitter.naively_switch_states(true);
-        let (mut head, mut is_in_title) = (Self::default(), false);
+        let mut head = Self::default();
+        let mut is_in_title = false;
         for token in Tokenizer::new_with_emitter(html, emitter).flatten() {
             match token {
                 Token::StartTag(tag) if tag.name.as_slice() == b"body" => break,
@@ -230,8 +232,10 @@ mod tests {
             let tls =
                 TlsAcceptor::from(Arc::new(tls.with_single_cert(vec![certificate.cert.der().clone()], key).unwrap()));
             let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
-            let (port, requests) = (listener.local_addr().unwrap().port(), Arc::<Mutex<Vec<String>>>::default());
-            let (mut task, seen) = (JoinSet::new(), requests.clone());
+            let port = listener.local_addr().unwrap().port();
+            let requests = Arc::<Mutex<Vec<String>>>::default();
+            let mut task = JoinSet::new();
+            let seen = requests.clone();
             task.spawn(async move {
                 loop {
                     let mut stream = BufReader::new(tls.accept(listener.accept().await.unwrap().0).await.unwrap());
@@ -285,7 +289,8 @@ mod tests {
         let silent = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
         *PROXY.lock() = Some(Arc::new(proxy.local_addr().unwrap().to_string().parse().unwrap()));
         let port = silent.local_addr().unwrap().port();
-        let (link, trust) = (format!("https://localhost:{port}"), Trust::Pins(vec![[0; 32]]));
+        let link = format!("https://localhost:{port}");
+        let trust = Trust::Pins(vec![[0; 32]]);
         let strict = Fetcher { trust, is_allowed: is_public, proxy_for: |_| PROXY.lock().clone(), time: 12 * TIME };
         assert!(matches!(strict.preview(&link).await, Err(Error::InvalidArgument(_))));
         let local = Fetcher { is_allowed: |address| address.is_loopback(), ..strict };

@@ -217,7 +217,8 @@ pub(super) mod tests {
         for jpeg in [sent, details.preview] {
             let pixels = Preview::checked(jpeg).unwrap().pixels(100, 16).unwrap();
             assert_eq!((pixels.width, pixels.height), (8, 16));
-            let (top, bottom) = (&pixels.rgb[..3], &pixels.rgb[pixels.rgb.len() - 3..]);
+            let top = &pixels.rgb[..3];
+            let bottom = &pixels.rgb[pixels.rgb.len() - 3..];
             assert!(top[0] > 200 && top[2] < 50 && bottom[0] < 50 && bottom[2] > 200, "{top:?} {bottom:?}");
         }
         let sketch = Pixels::from_thumbhash(&details.sketch).unwrap();

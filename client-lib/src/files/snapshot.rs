@@ -63,7 +63,8 @@ impl Pinned {
             return Err(io::Error::other("it is not a file"));
         }
         let mut file = File::open(path)?;
-        let (size, mut head) = (file.metadata()?.len(), Vec::new());
+        let size = file.metadata()?.len();
+        let mut head = Vec::new();
         (&file).take(size.min(HEAD)).read_to_end(&mut head)?;
         file.rewind()?;
         Ok(Self { file: file.into(), size, head })
@@ -254,10 +255,12 @@ mod tests {
     /// Reads a file that changes after `read` bytes, or else before its snapshot.
     fn version(how: &str, read: Option<usize>) -> &'static str {
         let folder = tempfile::tempdir().unwrap();
-        let (path, old) = (folder.path().join("file"), vec![1; SIZE]);
+        let path = folder.path().join("file");
+        let old = vec![1; SIZE];
         fs::write(&path, &old).unwrap();
         File::options().write(true).open(&path).unwrap().set_modified(SystemTime::UNIX_EPOCH).unwrap();
-        let (pinned, mut bytes) = (Pinned::open(&path).unwrap(), vec![0; read.unwrap_or(0)]);
+        let pinned = Pinned::open(&path).unwrap();
+        let mut bytes = vec![0; read.unwrap_or(0)];
         if read.is_none() {
             change(&path, how);
         }

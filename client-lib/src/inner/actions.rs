@@ -130,7 +130,8 @@ impl Inner {
 
     /// Starts a request of an upload. It runs until the guard is dropped.
     fn transfer(self: &Arc<Self>, id: TransferId, request: TransferRequest) -> DropGuard {
-        let (inner, abort) = (self.clone(), self.stop.child_token());
+        let inner = self.clone();
+        let abort = self.stop.child_token();
         let guard = abort.clone().drop_guard();
         self.spawn(async move {
             if let Some(result) = abort.run_until_cancelled(upload::upload(&inner, id, request)).await {

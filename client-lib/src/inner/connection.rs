@@ -53,7 +53,8 @@ impl ConnectionHandle {
     pub(crate) fn connect(inner: &Arc<Inner>, id: ConnectionId, node: String, carrier: Carrier, resume: bool) -> Self {
         let (opening, openings) = mpsc::channel(MAX_OPENING);
         let stop = CancellationToken::new();
-        let (task, stopped) = (run(inner.clone(), id, node, carrier, resume, openings), stop.clone());
+        let task = run(inner.clone(), id, node, carrier, resume, openings);
+        let stopped = stop.clone();
         inner.spawn(async move {
             tokio::select! {
                 () = task => {}

@@ -46,7 +46,8 @@ fn damaged() -> Error {
 impl Download {
     /// Returns a range of the plaintext, which is cut at its end.
     pub(crate) async fn read(&self, range: Range<u64>) -> Result<Bytes, Error> {
-        let (mut reading, mut bytes) = (self.begin(range)?, Vec::new());
+        let mut reading = self.begin(range)?;
+        let mut bytes = Vec::new();
         let mut fetcher = Fetcher::default();
         while let Some(block) = self.next(&mut reading, &mut fetcher, &mut |_| {}).await? {
             bytes.extend_from_slice(&block);
@@ -80,7 +81,9 @@ impl Download {
 
     /// Returns the plaintext of the first segments of `block`, at least of one.
     async fn block(&self, block: Range<u64>, fetcher: &mut Fetcher, progress: Progress<'_>) -> Result<Vec<u8>, Error> {
-        let (FileRef { sha256, size }, key, offset) = (self.file, self.key, block.start);
+        let FileRef { sha256, size } = self.file;
+        let key = self.key;
+        let offset = block.start;
         let open = move |sealed: &[u8]| cipher::open(&key, size, offset, sealed);
         let range = block.clone();
         let own =
@@ -91,7 +94,8 @@ impl Download {
         // Only now: an own message may have been posted since the download began.
         let seq = self.item.map_or(Ok(Seq(0)), |item| self.inner.client().posted_seq(self.conversation, item))?;
         let name = cached_name(self.conversation, seq, sha256);
-        let (cached, range) = (name.clone(), block.clone());
+        let cached = name.clone();
+        let range = block.clone();
         let look = move |inner: &Arc<Inner>| {
             let sealed = inner.folder.read_cached(&cached, range);
             let plain = open(&sealed);
@@ -130,7 +134,8 @@ pub(crate) async fn save(
     let (mut partial, mut to) = blocking(create).await?;
     let mut rest = download.begin(attached.original_range())?;
     let total = rest.length;
-    let (mut reported, mut fetcher) = (0, Fetcher::default());
+    let mut reported = 0;
+    let mut fetcher = Fetcher::default();
     loop {
         let done = total - rest.length;
         // Ciphertext is a little longer than its plaintext, so the estimate may run ahead.
@@ -214,7 +219,8 @@ mod tests {
         let long = format!("{}.txt", "ä".repeat(200));
         let names = ["a.jpg", "../../a", "/etc/passwd", "..", "", "C:\\a", ".bashrc", "a\0\n\u{202e}b", &long];
         for name in names {
-            let (first, second) = (save(name, "first"), save(name, "second"));
+            let first = save(name, "first");
+            let second = save(name, "second");
             assert_eq!((first.parent(), second.parent()), (Some(folder.path()), Some(folder.path())), "{name}");
             assert_eq!(fs::read_to_string(first).unwrap() + &fs::read_to_string(second).unwrap(), "firstsecond");
         }

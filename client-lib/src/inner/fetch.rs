@@ -70,7 +70,9 @@ impl Fetcher {
         wanted: Wanted,
         progress: Progress<'_>,
     ) -> Result<Vec<u8>, Error> {
-        let (mut bytes, mut retries, mut clearest) = (Vec::new(), Retries::new(inner.now_ms()), TIMED_OUT);
+        let mut bytes = Vec::new();
+        let mut retries = Retries::new(inner.now_ms());
+        let mut clearest = TIMED_OUT;
         loop {
             let queued_ms = inner.now_ms();
             let is_slow = self.limit(inner).is_some();
@@ -106,7 +108,8 @@ impl Fetcher {
             let silence = Duration::from_millis(silence_ms(patience, self.time_outs));
             let hang = retries.hang_ms(patience, nodes.len()).map(Duration::from_millis);
             let attempt = Attempt { inner, node: retries.node(&nodes), path, token: &token, silence, hang };
-            let (had, dropped) = (bytes.len(), inner.network.lines.dropped());
+            let had = bytes.len();
+            let dropped = inner.network.lines.dropped();
             let ended = dropped.run_until_cancelled(Box::pin(self.get(&attempt, &wanted, &mut bytes, progress))).await;
             drop(permit);
             if bytes.len() > had {
@@ -148,7 +151,8 @@ impl Fetcher {
                 return Ok(true);
             }
         };
-        let (start, began_ms) = (range.start + bytes.len() as u64, attempt.inner.now_ms());
+        let start = range.start + bytes.len() as u64;
+        let began_ms = attempt.inner.now_ms();
         let limit = self.limit(attempt.inner);
         let end = range.end.min(start.saturating_add(limit.unwrap_or(u64::MAX)));
         if start == end {
@@ -166,7 +170,8 @@ impl Fetcher {
             }
             let within =
                 |to: u64| usize::try_from(to.saturating_sub(answer.at)).unwrap_or(usize::MAX).min(answer.chunk.len());
-            let (skipped, used) = (within(start), within(end));
+            let skipped = within(start);
+            let used = within(end);
             bytes.extend_from_slice(&answer.chunk[skipped..used]);
             answer.chunk.advance(used);
             answer.at += used as u64;
@@ -222,7 +227,8 @@ impl Attempt<'_> {
     }
 
     async fn avatar(&self, id: AvatarId) -> Result<Vec<u8>, Error> {
-        let (mut answer, mut jpeg) = (self.send(None).await?, Vec::new());
+        let mut answer = self.send(None).await?;
+        let mut jpeg = Vec::new();
         while jpeg.len() <= limits::AVATAR
             && let Some(chunk) = self.read(&mut answer).await?
         {

@@ -169,7 +169,8 @@ impl Inner {
             quic_retry_ms: u64::try_from(options.quic_retry.as_millis()).unwrap_or(u64::MAX),
         };
         network.trust(&loaded.trusted_address(&server.to_string()));
-        let (loading, has_loaded) = (Loading::of(&core, &loaded), CancellationToken::new());
+        let loading = Loading::of(&core, &loaded);
+        let has_loaded = CancellationToken::new();
         if loading.is_none() {
             has_loaded.cancel();
         }
@@ -302,7 +303,8 @@ impl Inner {
         let _pausing = self.pausing.lock().await;
         // If the command fails because the client is closed, its files still have to be closed.
         let paused = self.call(Command::Pause).await;
-        let (store, network) = (self.store.clone(), self.network.pause(patience));
+        let store = self.store.clone();
+        let network = self.network.pause(patience);
         let closed = tokio::task::spawn_blocking(move || store.pause());
         let (closed, ()) = tokio::join!(closed, network);
         closed.map_err(Error::store)?;

@@ -60,7 +60,8 @@ mod tests {
 
     #[tokio::test]
     async fn only_a_full_portion_waits_and_only_for_one_transaction() {
-        let (transactions, mut portion) = (Transactions::default(), Portion::default());
+        let transactions = Transactions::default();
+        let mut portion = Portion::default();
         assert!(portion.add(PORTION, &transactions).now_or_never().is_some());
         transactions.begin();
         assert!(portion.add(PORTION - 1, &transactions).now_or_never().is_some());
@@ -73,7 +74,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_disk_that_hangs_does_not_stop_the_stream() {
-        let (transactions, mut portion) = (Transactions::default(), Portion::default());
+        let transactions = Transactions::default();
+        let mut portion = Portion::default();
         transactions.begin();
         assert!(tokio::time::timeout(600 * LONGEST_WAIT, portion.add(PORTION, &transactions)).await.is_ok());
     }

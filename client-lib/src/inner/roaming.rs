@@ -56,7 +56,8 @@ impl Inner {
     }
 
     pub(super) fn knock(self: &Arc<Self>, id: KnockId, node: String, carrier: Carrier) {
-        let (inner, mut connection) = (self.clone(), self.connection.subscribe());
+        let inner = self.clone();
+        let mut connection = self.connection.subscribe();
         self.spawn(async move {
             let paused = async { _ = connection.wait_for(|state| matches!(state, ConnectionState::Paused)).await };
             tokio::select! {
@@ -104,8 +105,10 @@ fn padding() -> Bytes {
 }
 
 async fn watch(inner: &Arc<Inner>) {
-    let (mut on_screen, mut connection) = (inner.on_screen.subscribe(), inner.connection.subscribe());
-    let (mut reports, mut pause) = (None, LOOK_EVERY);
+    let mut on_screen = inner.on_screen.subscribe();
+    let mut connection = inner.connection.subscribe();
+    let mut reports = None;
+    let mut pause = LOOK_EVERY;
     // Grows while the machine sleeps.
     let lead_ms = || wall_ms().saturating_sub(inner.now_ms());
     let mut last_lead_ms = lead_ms();

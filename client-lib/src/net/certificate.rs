@@ -130,7 +130,9 @@ impl ServerCertVerifier for PinVerifier {
             rove_quic::tls::verifier(&self.keys.trust()).map_err(|error| rustls::Error::General(error.to_string()))?;
         pinned.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now).map_err(|error| {
             let (subject, issuer) = names(end_entity).unwrap_or_default();
-            let (subject, issuer, why) = (quoted(subject), quoted(issuer), reason(&error));
+            let subject = quoted(subject);
+            let issuer = quoted(issuer);
+            let why = reason(&error);
             rustls::Error::General(format!("{SEPARATOR}{subject}{SEPARATOR}{issuer}{SEPARATOR}{why}"))
         })
     }
@@ -181,7 +183,8 @@ mod tests {
         };
         let verifier = PinVerifier::new(keys).unwrap();
         let told = |der: &[u8]| {
-            let (name, now) = ("a".try_into().unwrap(), UnixTime::since_unix_epoch(std::time::Duration::ZERO));
+            let name = "a".try_into().unwrap();
+            let now = UnixTime::since_unix_epoch(std::time::Duration::ZERO);
             let error = verifier.verify_server_cert(&der.into(), &[], &name, &[], now).unwrap_err();
             refusal("a:1", &error.to_string()).unwrap().to_string()
         };

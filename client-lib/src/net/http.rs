@@ -138,7 +138,8 @@ async fn drive<T>(driver: &mut Fuse<BoxFuture<'static, ()>>, work: impl Future<O
 
 impl Http {
     fn new(requests: Requests, driver: BoxFuture<'static, ()>, server: &ServerAddress, at: &str) -> Self {
-        let (driver, authority) = (Mutex::new(driver.fuse()), authority(&server.host, server.port));
+        let driver = Mutex::new(driver.fuse());
+        let authority = authority(&server.host, server.port);
         Self { requests, driver, authority, at: at.to_owned(), way: None, has_detour: false }
     }
 
@@ -172,7 +173,8 @@ impl Http {
         let at = addresses.iter().min_by_key(|address| address.is_ipv6()).map(ToString::to_string).unwrap_or_default();
         let addresses = super::addresses::interleaved(addresses);
         let target = Target { addresses: std::future::ready(Ok(addresses)).boxed(), proxy, ..Target::new(&at) };
-        let (tcp, pace) = (Tcp::new(&(&site.trust).into())?, super::Pace::default());
+        let tcp = Tcp::new(&(&site.trust).into())?;
+        let pace = super::Pace::default();
         Self::over_tcp(&tcp, site, target, &Race::new(&pace, None)).await
     }
 

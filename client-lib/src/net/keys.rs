@@ -36,7 +36,8 @@ impl From<&Trust> for ServerKeys {
 impl ServerKeys {
     /// Replaces the pins by those of `trust`. Returns whether one was removed.
     pub(super) fn replace(&self, trust: Trust) -> bool {
-        let (Self::Pinned(keys), Trust::Pins(pins)) = (self, trust) else { return false };
+        let Self::Pinned(keys) = self else { return false };
+        let Trust::Pins(pins) = trust else { return false };
         let mut set = keys.0.lock();
         let removes = set.pins.iter().any(|old| !pins.contains(old));
         *set = PinSet { pins, removals: set.removals + u64::from(removes) };

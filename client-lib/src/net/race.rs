@@ -181,7 +181,9 @@ impl<'a> Race<'a> {
     /// Like [`Race::first_of`]. Each attempt begins after a head start, or when another one fails.
     pub(super) async fn staggered<T>(&self, head_start: Duration, attempts: Vec<Attempt<'_, T>>) -> Result<T, Error> {
         let head_start = head_start.max(self.pace.round_trip());
-        let (mut waiting, mut running, mut failure) = (attempts.into_iter(), FuturesUnordered::new(), None);
+        let mut waiting = attempts.into_iter();
+        let mut running = FuturesUnordered::new();
+        let mut failure = None;
         loop {
             running.extend(waiting.next());
             let wait = if waiting.len() > 0 { head_start } else { Duration::MAX };
@@ -210,7 +212,8 @@ mod tests {
     #[tokio::test]
     async fn the_next_attempt_begins_only_if_the_first_hangs_or_fails() {
         let pace = Pace::default();
-        let (race, works) = (Race::new(&pace, None), || ready(Ok(())).boxed());
+        let race = Race::new(&pace, None);
+        let works = || ready(Ok(())).boxed();
         race.first_of(vec![works(), async { panic!("it was tried") }.boxed()]).await.unwrap();
         race.first_of(vec![pending().boxed(), works()]).await.unwrap();
         let portal = ready(Err(Error::Tls(Outage::tls_setup("")))).boxed();
@@ -237,7 +240,8 @@ mod tests {
     async fn a_handshake_waits_until_the_one_before_it_fails_or_hangs() {
         let pace = Pace::default();
         let race = Race::new(&pace, None);
-        let (slow, mut next) = (race.turn(MAX_ROUND_TRIP).await, race.turn(Duration::ZERO).boxed());
+        let slow = race.turn(MAX_ROUND_TRIP).await;
+        let mut next = race.turn(Duration::ZERO).boxed();
         assert!((&mut next).now_or_never().is_none());
         drop(slow);
         let _hanging = next.now_or_never().unwrap();

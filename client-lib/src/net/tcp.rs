@@ -171,7 +171,8 @@ impl Network {
         at: &str,
         report: Report<'_>,
     ) -> Result<(Connection, Driver), Error> {
-        let (race, authority) = (Race::new(&self.pace, Some(report)), authority(&server.host, server.port));
+        let race = Race::new(&self.pace, Some(report));
+        let authority = authority(&server.host, server.port);
         let target = Target { addresses: self.resolve_node(at).boxed(), tune: repeat_evenly, ..Target::new(at) };
         let upgrade = |opened| upgrade(opened, at, &authority, &race).boxed();
         let (connection, driver) = self.tcp.connect(&server.host, target, &race, &upgrade).await?;
@@ -213,7 +214,8 @@ mod tests {
     async fn the_proxy_gets_the_name_if_the_local_resolver_fails_or_hangs() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let proxy = Some(Arc::new(listener.local_addr().unwrap().to_string().parse().unwrap()));
-        let (tcp, pace) = (Tcp::new(&(&crate::Trust::Pins(vec![[0; 32]])).into()).unwrap(), Pace::default());
+        let tcp = Tcp::new(&(&crate::Trust::Pins(vec![[0; 32]])).into()).unwrap();
+        let pace = Pace::default();
         tcp.prefers_direct.store(true, Ordering::Relaxed);
         for addresses in [ready(Err(Outage::name_not_resolved("chat:1", "").into())).boxed(), pending().boxed()] {
             let target = Target { addresses, proxy: proxy.clone(), ..Target::new("chat:1") };

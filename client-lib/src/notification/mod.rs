@@ -184,7 +184,8 @@ async fn fetch(
 
 async fn ask(access: &NotificationAccess, push: &Push, cursor: Option<Seq>) -> Result<Answer, Error> {
     let network = Network::small(&access.server.trust)?;
-    let (id, after) = (push.conversation, cursor.map(|cursor| format!("&after={cursor}")).unwrap_or_default());
+    let id = push.conversation;
+    let after = cursor.map(|cursor| format!("&after={cursor}")).unwrap_or_default();
     let path = format!("/v1/notification?conversation={id}&seq={}&push={}{after}", push.seq, push.encoded_id());
     let bearer = Some(access.reader.clone());
     let request = HttpRequest { method: "GET", path, bearer, key: String::new(), body: None };

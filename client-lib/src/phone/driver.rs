@@ -107,7 +107,8 @@ impl Shared {
 
     fn change<T>(&self, change: impl FnOnce(&mut State, u64) -> T) -> T {
         let result = {
-            let (mut state, now_ms) = (self.state.lock(), self.now_ms());
+            let mut state = self.state.lock();
+            let now_ms = self.now_ms();
             let result = change(&mut state, now_ms);
             state.look_at_queue(now_ms);
             result
@@ -206,7 +207,8 @@ impl Shared {
             return failure.map_or(Ok(Some(client)), Err);
         }
         let options = self.options_now()?;
-        let (foreground, extent) = (options.foreground, self.state.lock().extent);
+        let foreground = options.foreground;
+        let extent = self.state.lock().extent;
         let client = match Box::pin(Client::start(options, extent)).await {
             Err(Error::NotLoggedIn) => return Ok(None),
             opened => opened?,
@@ -234,7 +236,8 @@ impl Shared {
     }
 
     fn next_action(&self) -> Option<(Action, Option<Client>, Unsent)> {
-        let (mut state, now_ms) = (self.state.lock(), self.now_ms());
+        let mut state = self.state.lock();
+        let now_ms = self.now_ms();
         state.look_at_queue(now_ms);
         let action = state.lifecycle.poll(now_ms);
         state.is_scheduling = matches!(action, Some(Action::ScheduleJob | Action::CancelJob));

@@ -87,7 +87,9 @@ impl Secrets {
             refresh_token: row.refresh_token.clone(),
         };
         self.0.put(&name(row), &serde_json::to_vec(&kept).map_err(damaged)?).map_err(failed)?;
-        let (secret, access_token, refresh_token) = (Bytes::new(), String::new(), String::new());
+        let secret = Bytes::new();
+        let access_token = String::new();
+        let refresh_token = String::new();
         Ok(AccountRow { secret, access_token, refresh_token, ..row.clone() })
     }
 

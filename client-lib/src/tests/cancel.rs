@@ -14,7 +14,8 @@ const POLLS: usize = 60;
 /// Polls a future up to `polls` times, whenever it wakes, and drops it. Returns whether it was
 /// complete.
 async fn dropped_after<T>(polls: usize, call: impl Future<Output = T>) -> bool {
-    let (mut call, mut polled) = (pin!(call), 0);
+    let mut call = pin!(call);
+    let mut polled = 0;
     std::future::poll_fn(|context| {
         if polled == polls {
             return Poll::Ready(false);
@@ -70,14 +71,16 @@ const CALLS: &[(&str, Call)] = &[
 
 #[tokio::test]
 async fn every_call_may_be_dropped_after_each_poll() {
-    let (fake, folder) = (Fake::start(), Folder::new());
+    let fake = Fake::start();
+    let folder = Folder::new();
     let client = logged_in(&fake.address, folder.options());
     let room = room(&client).await;
     let first = room.post("first").await.unwrap();
     let item = first.item();
     _ = soon(first.outcome()).await.unwrap();
     post_all(&room, 0, 0).await;
-    let (mut timeline, mut lines) = (room.timeline(1_000).await.unwrap(), Vec::<TimelineItem>::new());
+    let mut timeline = room.timeline(1_000).await.unwrap();
+    let mut lines = Vec::<TimelineItem>::new();
     let mut sent = 0;
     for (name, call) in CALLS {
         let mut is_done = false;
@@ -116,7 +119,8 @@ async fn every_call_may_be_dropped_after_each_poll() {
 #[tokio::test]
 async fn a_dropped_close_still_releases_the_store() {
     for polls in 0..POLLS {
-        let (fake, folder) = (Fake::start(), Folder::new());
+        let fake = Fake::start();
+        let folder = Folder::new();
         let client = logged_in(&fake.address, folder.options());
         let room = room(&client).await;
         room.post("kept").await.unwrap();

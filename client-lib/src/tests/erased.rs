@@ -4,7 +4,8 @@ use super::*;
 
 #[tokio::test]
 async fn the_text_of_a_deleted_message_leaves_the_wal() {
-    let (fake, folder) = (Fake::start(), Folder::new());
+    let fake = Fake::start();
+    let folder = Folder::new();
     let client = logged_in(&fake.address, folder.options());
     let conversation = room(&client).await;
     let has_text = || {

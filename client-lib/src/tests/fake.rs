@@ -116,9 +116,11 @@ impl World {
             })
         };
         let is_due = |every: Option<u64>| every.is_some_and(|every| self.posts.is_multiple_of(every));
-        let (drop_it, busy) = (is_due(self.drop_every), is_due(self.busy_every));
+        let drop_it = is_due(self.drop_every);
+        let busy = is_due(self.busy_every);
         let outcomes = self.writers.entry(writer).or_default();
-        let (number, last) = (post.post_no.0, outcomes.len() as u64);
+        let number = post.post_no.0;
+        let last = outcomes.len() as u64;
         if number > last + 1 {
             return refused(ErrorCode::Gap, false, last + 1);
         }
@@ -332,7 +334,8 @@ impl Fake {
 async fn serve(endpoint: quinn::Endpoint, world: Arc<Mutex<World>>, orders: Orders) {
     let mut sessions = JoinSet::new();
     while let Some(incoming) = endpoint.accept().await {
-        let (world, orders) = (world.clone(), orders.clone());
+        let world = world.clone();
+        let orders = orders.clone();
         sessions.spawn(async move {
             // The server only handles posts and reads, so it need not wait for the handshake.
             if let Ok(Ok((connection, _))) = incoming.accept().map(quinn::Connecting::into_0rtt) {
@@ -351,7 +354,9 @@ async fn session(connection: Connection, world: Arc<Mutex<World>>, orders: Order
             _ = hang_up.changed() => return connection.close(ErrorCode::Internal, "hung up on purpose"),
             stream = connection.accept() => {
                 let Ok((send, recv)) = stream else { return };
-                let (connection, world, orders) = (connection.clone(), world.clone(), orders.clone());
+                let connection = connection.clone();
+                let world = world.clone();
+                let orders = orders.clone();
                 tasks.spawn(stream_of(connection, send, FrameReader::new(recv), world, orders));
             }
             datagram = connection.read_datagram() => {
@@ -558,7 +563,8 @@ async fn fetch(send: &mut SendStream, reader: &mut FrameReader<RecvStream>, worl
         let mut out = Vec::new();
         {
             let world = world.lock();
-            let (limit, head) = (u64::from(fetch.limit), world.log.len() as u64);
+            let limit = u64::from(fetch.limit);
+            let head = world.log.len() as u64;
             let last = if fetch.backward { fetch.at - 1 } else { fetch.at + limit - 1 }.min(head);
             let first = if fetch.backward { last.saturating_sub(limit) + 1 } else { fetch.at };
             for event in &world.log[index(first) - 1..index(last)] {

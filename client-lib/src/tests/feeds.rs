@@ -27,7 +27,8 @@ fn shown(lines: &[TimelineItem]) -> Vec<String> {
 async fn a_timeline_follows_the_log_and_reaches_back_to_its_beginning() {
     let (_fake, client) = in_a_long_log().await;
     let room = soon(client.open_conversation(ROOM)).await.unwrap();
-    let (mut timeline, mut lines) = (room.timeline(20).await.unwrap(), Vec::new());
+    let mut timeline = room.timeline(20).await.unwrap();
+    let mut lines = Vec::new();
     shows(&mut timeline, &mut lines, "300").await;
     while !soon(timeline.older(100)).await.unwrap() {}
     apply(soon(timeline.next()).await.unwrap(), &mut lines);
@@ -53,7 +54,8 @@ async fn a_feed_ends_with_its_client_and_a_dropped_call_loses_nothing() {
     let fake = Fake::start();
     let client = in_memory(&fake.address).await;
     let room = room(&client).await;
-    let (mut timeline, mut lines) = (room.timeline(20).await.unwrap(), Vec::new());
+    let mut timeline = room.timeline(20).await.unwrap();
+    let mut lines = Vec::new();
     apply(soon(timeline.next()).await.unwrap(), &mut lines);
     assert!(tokio::time::timeout(Duration::ZERO, timeline.next()).await.is_err());
     room.post("hello").await.unwrap();

@@ -42,7 +42,8 @@ fn message(seq: u64, author: AccountId) -> Event {
 
 /// Returns a conversation with two unread messages, and an account. `below` rolls the dice.
 fn conversation(number: u64, below: &mut impl FnMut(u64) -> u64) -> Vec<Change> {
-    let (conversation, account) = (id(number), AccountId(2 + number));
+    let conversation = id(number);
+    let account = AccountId(2 + number);
     let name = format!("{} {}", ["Name", "NAME", "Handle"][usize::try_from(below(3)).unwrap()], below(300));
     let info = AccountInfo { account, handle: format!("handle{number}"), name, avatar: None };
     let mut changes = vec![Change::Name(NameRow { info, app: AppInfo { is_bot: below(2) == 1, user_id: None } })];
@@ -75,13 +76,15 @@ fn conversation(number: u64, below: &mut impl FnMut(u64) -> u64) -> Vec<Change> 
         9 => {
             row.settings.set(rove_protocol::registry::Setting::Encrypted.to(&true));
             // The row of an audience in which account 7 has no device.
-            let (name, value) = ([&[0x84][..], &conversation.0].concat(), [&[0, 0, 0, 0, 1, 7][..], &[0; 32]].concat());
+            let name = [&[0x84][..], &conversation.0].concat();
+            let value = [&[0, 0, 0, 0, 1, 7][..], &[0; 32]].concat();
             changes.push(Change::Keys { rows: vec![(name.into(), Some(value.into()))], is_durable: false });
         }
         _ => {}
     }
     if below(8) == 1 {
-        let (local, draft) = (LocalId(number + 1), Draft::text(EventKind::Message, Seq(0), "queued"));
+        let local = LocalId(number + 1);
+        let draft = Draft::text(EventKind::Message, Seq(0), "queued");
         let item = Item { local, tag: None, writer: WriterId([1; 16]), number: None, draft, created_ms: 0, void: None };
         changes.push(Change::Outbox { conversation, change: outbox::Change::Put(item) });
     }
@@ -104,8 +107,11 @@ async fn migrated(fake: &Fake, conversations: u64, mut seed: u64) -> (Folder, Ve
         seed = seed.wrapping_mul(6_364_136_223_846_793_005);
         (seed >> 33) % limit
     };
-    let (folder, (account, device)) = (Folder::new(), ALICE);
-    let (server, secret, refresh_token) = (fake.address.to_string(), vec![1; 32].into(), "refresh".to_owned());
+    let folder = Folder::new();
+    let (account, device) = ALICE;
+    let server = fake.address.to_string();
+    let secret = vec![1; 32].into();
+    let refresh_token = "refresh".to_owned();
     let account = AccountRow { server, account, device, secret, refresh_token, ..AccountRow::default() };
     let mut changes = vec![Change::Account(Box::new(account))];
     changes.extend((0..conversations).flat_map(|number| conversation(number, &mut below)));
@@ -194,10 +200,12 @@ async fn a_start_reads_no_events_and_the_same_first_rows_at_two_sizes() {
 async fn calls_before_the_rest_is_loaded_get_complete_answers() {
     let (folder, _) = migrated(&Fake::start(), 210, 0).await;
     let client = early(&folder).await;
-    let (mut all, mut total) = (client.conversations(Filter::All), client.total_unread());
+    let mut all = client.conversations(Filter::All);
+    let mut total = client.total_unread();
     let mut unread = client.conversations(Filter::Unread);
     let page = follow(&mut all, Vec::new()).await;
-    let (mut older, mut last) = (Box::pin(all.older(50)), Box::pin(client.open_conversation(id(0))));
+    let mut older = Box::pin(all.older(50));
+    let mut last = Box::pin(client.open_conversation(id(0)));
     assert!((&mut older).now_or_never().is_none() && (&mut last).now_or_never().is_none());
     assert!(total.next().now_or_never().is_none() && unread.next().now_or_never().is_none());
 

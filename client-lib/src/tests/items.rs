@@ -17,8 +17,10 @@ async fn a_message_is_changed_by_its_id_before_and_after_it_is_posted() {
     let offline = room(&client).await;
     let first = offline.post("helo").await.unwrap();
     let second = offline.post("mistake").await.unwrap();
-    let (item, gone) = (first.item(), second.item());
-    let (mut timeline, mut lines) = (offline.timeline(10).await.unwrap(), Vec::new());
+    let item = first.item();
+    let gone = second.item();
+    let mut timeline = offline.timeline(10).await.unwrap();
+    let mut lines = Vec::new();
     apply(soon(timeline.next()).await.unwrap(), &mut lines);
     let edited = offline.edit(item, "hello").await.unwrap();
     apply(soon(timeline.next()).await.unwrap(), &mut lines);
@@ -95,7 +97,8 @@ async fn a_message_waits_while_an_earlier_one_looks_up_its_mentions() {
 
 #[tokio::test]
 async fn a_queued_message_is_still_forwarded_after_a_restart() {
-    let (fake, folder) = (Fake::start(), Folder::new());
+    let fake = Fake::start();
+    let folder = Folder::new();
     let no_server = ServerAddress::pinned("127.0.0.1", 1, vec![[0; 32]]);
     let client = logged_in(&no_server, folder.options());
     let offline = room(&client).await;
@@ -115,7 +118,8 @@ async fn a_queued_message_is_still_forwarded_after_a_restart() {
 
 #[tokio::test]
 async fn a_search_continues_only_at_its_own_cursor() {
-    let (fake, folder) = (Fake::start(), Folder::new());
+    let fake = Fake::start();
+    let folder = Folder::new();
     fake.world.lock().others_post("a boat");
     let client = logged_in(&fake.address, folder.options());
     wait_for_events(&room(&client).await, 1).await;

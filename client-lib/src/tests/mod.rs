@@ -212,7 +212,8 @@ async fn a_move_to_another_socket_loses_neither_the_session_nor_a_post() {
 
 #[tokio::test]
 async fn a_client_moves_before_a_leaving_node_stops() {
-    let (first, other) = (Fake::start(), Fake::start());
+    let first = Fake::start();
+    let other = Fake::start();
     let second = Fake::with_world(first.world.clone());
     drop(other);
     let client = in_memory(&first.trusting(&second)).await;

@@ -30,7 +30,8 @@ fn shown(notification: &Notification) -> Vec<(u64, &str)> {
 #[tokio::test]
 async fn a_push_is_turned_into_the_messages_that_were_not_shown_before() {
     let server = Https::start(ANSWER);
-    let (access, dir) = (access(server.port, server.pin), tempfile::tempdir().unwrap());
+    let access = access(server.port, server.pin);
+    let dir = tempfile::tempdir().unwrap();
     let first = read(&access, &payload(12, ""), dir.path()).await;
     assert_eq!((first.conversation, first.kind, first.title.as_str()), (ROOM, ConversationKind::Group, "Lunch"));
     assert_eq!(

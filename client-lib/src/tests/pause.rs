@@ -4,7 +4,8 @@ use super::*;
 
 #[tokio::test]
 async fn a_paused_client_releases_its_files_and_resumes() {
-    let (fake, folder) = (Fake::start(), Folder::new());
+    let fake = Fake::start();
+    let folder = Folder::new();
     let client = logged_in(&fake.address, folder.options());
     let room = room(&client).await;
     post_all(&room, 1, 3).await;
@@ -31,7 +32,8 @@ async fn a_paused_client_releases_its_files_and_resumes() {
 
 #[tokio::test]
 async fn resuming_fails_if_another_client_has_used_the_store() {
-    let (fake, folder) = (Fake::start(), Folder::new());
+    let fake = Fake::start();
+    let folder = Folder::new();
     let client = logged_in(&fake.address, folder.options());
     soon(client.pause()).await.unwrap();
     let other = folder.open().await;
@@ -47,7 +49,8 @@ async fn logging_out_a_paused_client_empties_the_store() {
     let folder = Folder::new();
     let no_server = ServerAddress::pinned("127.0.0.1", 1, vec![[0; 32]]);
     let client = logged_in(&no_server, folder.options());
-    let (other, room) = (client.clone(), room(&client).await);
+    let other = client.clone();
+    let room = room(&client).await;
     room.save_draft("secret").await.unwrap();
     client.pause().await.unwrap();
     assert!(!soon(client.log_out()).await.unwrap());

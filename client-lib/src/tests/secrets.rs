@@ -36,7 +36,8 @@ fn has_secret(folder: &Folder) -> bool {
 
 #[tokio::test]
 async fn secrets_move_to_the_app_and_are_never_in_the_files_again() {
-    let (folder, chain) = (Folder::new(), Arc::new(KeyChain::default()));
+    let folder = Folder::new();
+    let chain = Arc::new(KeyChain::default());
     let no_server = ServerAddress::pinned("127.0.0.1", 1, vec![[0; 32]]);
     logged_in(&no_server, folder.options()).close().await;
     assert!(has_secret(&folder));

@@ -5,7 +5,8 @@ use crate::TimelineItem;
 
 #[tokio::test]
 async fn the_read_position_is_sent_after_the_conversation_is_closed() {
-    let (fake, folder) = (Fake::start(), Folder::new());
+    let fake = Fake::start();
+    let folder = Folder::new();
     fake.world.lock().others_post("one");
     let client = logged_in(&fake.address, folder.options());
     wait_for_events(&room(&client).await, 1).await;
@@ -21,7 +22,8 @@ async fn the_read_position_is_sent_after_the_conversation_is_closed() {
 
 #[tokio::test]
 async fn a_message_is_sent_before_the_client_closes() {
-    let (fake, folder) = (Fake::start(), Folder::new());
+    let fake = Fake::start();
+    let folder = Folder::new();
     let client = logged_in(&fake.address, folder.options());
     soon(client.connected()).await.unwrap();
     room(&client).await.post("build failed").await.unwrap();

@@ -56,7 +56,8 @@ async fn pair(server: &Server, client: &Endpoint) -> (Connection, Connection) {
 
 #[tokio::test]
 async fn a_stream_carries_bytes_both_ways_and_ends() {
-    let (server, client) = (server(), client());
+    let server = server();
+    let client = client();
     let (near, far) = pair(&server, &client).await;
     let (mut send, mut recv) = near.open().await.unwrap();
     send.write(Bytes::from_static(b"ping")).await.unwrap();
@@ -73,7 +74,8 @@ async fn a_stream_carries_bytes_both_ways_and_ends() {
 
 #[tokio::test]
 async fn one_probe_each_way_finds_datagrams_of_1452_bytes() {
-    let (server, client) = (server(), client());
+    let server = server();
+    let client = client();
     let (near, far) = pair(&server, &client).await;
     let path = |connection: &Connection| connection.quinn().unwrap().stats().path;
     let (mut send, mut recv) = near.open().await.unwrap();
@@ -91,7 +93,8 @@ async fn one_probe_each_way_finds_datagrams_of_1452_bytes() {
 
 #[tokio::test]
 async fn reset_stop_and_close_carry_their_codes() {
-    let (server, client) = (server(), client());
+    let server = server();
+    let client = client();
     let (near, far) = pair(&server, &client).await;
     let (mut send, mut recv) = near.open().await.unwrap();
     send.write(Bytes::from_static(b"x")).await.unwrap();
@@ -108,7 +111,8 @@ async fn reset_stop_and_close_carry_their_codes() {
 
 #[tokio::test]
 async fn datagrams_arrive() {
-    let (server, client) = (server(), client());
+    let server = server();
+    let client = client();
     let (near, far) = pair(&server, &client).await;
     assert!(near.max_datagram() >= rove_protocol::limits::DATAGRAM);
     near.send_datagram(Bytes::from_static(b"heartbeat"));
@@ -117,7 +121,8 @@ async fn datagrams_arrive() {
 
 #[tokio::test]
 async fn a_server_with_another_key_is_refused() {
-    let (server, client) = (server(), client());
+    let server = server();
+    let client = client();
     let config = client_tls(&Trust::Pins(vec![[7; 32]]), ALPN).unwrap();
     let dial = client.connect_with(config, server.address, "rove.test").unwrap();
     let accept = async { server.endpoint.accept().await.unwrap().await };
@@ -127,7 +132,8 @@ async fn a_server_with_another_key_is_refused() {
 
 #[tokio::test]
 async fn an_unread_stream_does_not_block_another() {
-    let (server, client) = (server(), client());
+    let server = server();
+    let client = client();
     let (near, far) = pair(&server, &client).await;
     far.set_receive_window(rove_quic::config::SERVER_WINDOW);
     let (mut stuck, _unread) = near.open().await.unwrap();
@@ -153,7 +159,8 @@ async fn a_silent_address_gets_three_times_what_it_sent_and_no_flood() {
     let patience = Duration::from_secs(3);
     let mut transport = server_transport();
     transport.max_idle_timeout(Some(patience.try_into().unwrap()));
-    let (server, client) = (server_with(transport), client());
+    let server = server_with(transport);
+    let client = client();
     let victim = tokio::net::UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let config = client_tls(&Trust::Pins(vec![server.pin]), ALPN).unwrap();
     let _dial = client.connect_with(config, victim.local_addr().unwrap(), "rove.test").unwrap();

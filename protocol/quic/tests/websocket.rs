@@ -27,7 +27,8 @@ async fn soon<T>(future: impl Future<Output = T>) -> T {
 async fn pair() -> (Connection, Connection, JoinSet<()>) {
     let (near, far) = tokio::io::duplex(1_000);
     let (near, far) = tokio::join!(websocket::connect(near, "rove.test:1", REMOTE), websocket::answer(far, REMOTE));
-    let ((near, near_driver), (far, far_driver)) = (near.unwrap(), far.unwrap());
+    let (near, near_driver) = near.unwrap();
+    let (far, far_driver) = far.unwrap();
     far.set_receive_window(SERVER_WINDOW);
     (near, far, JoinSet::from_iter([near_driver, far_driver]))
 }

@@ -26,7 +26,8 @@ message!(Heartbeat);
 impl Heartbeat {
     /// Encodes the frame with [`HeartbeatExtension::Quiet`].
     pub fn to_quiet_frame(&self) -> Vec<u8> {
-        let (mut body, mut frame) = (self.encode_body(), Vec::new());
+        let mut body = self.encode_body();
+        let mut frame = Vec::new();
         Extensions::default().with(HeartbeatExtension::Quiet.0, Bytes::new()).put(&mut body);
         put_frame(Self::TYPE, &body, &mut frame);
         frame

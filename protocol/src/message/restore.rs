@@ -104,7 +104,8 @@ impl Welcome {
     /// Like [`Welcome::to_frame_with_limits`], and announces the policy.
     pub fn to_frame_with_policy(&self, restore: Option<Restore>, files: FileLimits, policy: Policy) -> Vec<u8> {
         let mut extensions = Extensions::default();
-        let (mut body, mut frame) = (self.encode_body(), Vec::new());
+        let mut body = self.encode_body();
+        let mut frame = Vec::new();
         if let Some(restore) = restore {
             extensions = extensions.with(WelcomeExtension::Restore.0, restore.encode_body().into());
         }

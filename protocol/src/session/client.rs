@@ -173,7 +173,8 @@ impl Conversation {
             _ if !self.opened => return out_of_state(frame.frame_type(), "before Opened"),
             ConversationDown::Confirmed(confirmed) => {
                 if !std::mem::take(&mut self.confirming) {
-                    let (frame, number) = (FrameType::Confirmed, confirmed.head.0);
+                    let frame = FrameType::Confirmed;
+                    let number = confirmed.head.0;
                     return Err(Violation::Unsolicited { frame, number });
                 }
             }

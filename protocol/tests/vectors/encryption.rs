@@ -33,7 +33,8 @@ fn claim_keys(count: usize) -> Vec<u8> {
 }
 
 fn report_with(copies: usize) -> Vec<u8> {
-    let (events, copy) = (vec![EventRef { seq: Seq(9) }], EventCopy::new(Seq(9), ContentType::Text, "buy".into()));
+    let events = vec![EventRef { seq: Seq(9) }];
+    let copy = EventCopy::new(Seq(9), ContentType::Text, "buy".into());
     let copies = vec![copy; copies].into();
     ReportWith::new(CONVERSATION, AccountId(43), events.into(), ReportReason::Spam, String::new(), copies).encode_body()
 }
@@ -55,7 +56,8 @@ fn keys() -> Vec<Sample> {
 }
 
 fn commits() -> Vec<Sample> {
-    let (conversation, epoch) = (CONVERSATION, 1 << 40);
+    let conversation = CONVERSATION;
+    let epoch = 1 << 40;
     let leaves = vec![LeafInfo::new(AccountId(42), DeviceId(7), [0x1e; 32])].into();
     let roster = Roster::new(epoch, 5, false, Seq(9), leaves, false);
     let update = CommitInfo::new(epoch, [0x11; 16], false, Vec::new().into(), mls(2));

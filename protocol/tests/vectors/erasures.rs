@@ -8,7 +8,8 @@ use crate::common::messages::*;
 use crate::samples::Sample;
 
 pub(crate) fn bodies() -> Vec<Sample> {
-    let (known, newest) = (MessageId(0x1001), MessageId(0x3001));
+    let known = MessageId(0x1001);
+    let newest = MessageId(0x3001);
     let cursors = vec![JournalCursor::new(CONVERSATION, known)];
     let erasures =
         vec![Erasure::new(ErasureKind::Deleted, Seq(4), Seq(0)), Erasure::new(ErasureKind::Edited, Seq(5), Seq(9))];

@@ -500,7 +500,8 @@ pub fn bodies() -> Vec<Sample> {
 }
 
 fn bodies_of_files() -> Vec<Sample> {
-    let (file, key) = (FileRef { sha256: FileHash([0xab; 32]), size: 90_032 }, FileKey([0x5e; 32]));
+    let file = FileRef { sha256: FileHash([0xab; 32]), size: 90_032 };
+    let key = FileKey([0x5e; 32]);
     let picture = FileInfo {
         kind: FileKind::Picture,
         key,
@@ -521,7 +522,8 @@ fn bodies_of_files() -> Vec<Sample> {
 }
 
 fn bodies_of_settings() -> Vec<Sample> {
-    let (conversation, secret) = (CONVERSATION, [0x5e; 16]);
+    let conversation = CONVERSATION;
+    let secret = [0x5e; 16];
     let changes = vec![Setting::Topic.to_text("food"), Setting::Pin.to(&Seq(9))].into();
     let mut settings = Settings { fields: vec![Setting::MayPost.to(&Role::Admin)].into() };
     settings.set_pins(&[Seq(9), Seq(300)]);
@@ -552,7 +554,8 @@ fn bodies_of_settings() -> Vec<Sample> {
 
 fn bodies_of_people() -> Vec<Sample> {
     let find = FindPeople::new("bo".into(), Some(CONVERSATION), 0, 20);
-    let (handle, name) = ("bob".into(), "Bob".into());
+    let handle = "bob".into();
+    let name = "Bob".into();
     let bob = FoundPerson::new(AccountId(43), handle, name, Some([7; 8]), Role::Member);
     let found = FoundPeople::new(vec![bob].into(), 1, true);
     let conversations = vec![Delivered::new(CONVERSATION, Seq(9))].into();
@@ -644,7 +647,8 @@ fn search() -> Search {
 }
 
 fn search_page() -> SearchPage {
-    let (mut page, found) = (SearchPage::default(), event(9));
+    let mut page = SearchPage::default();
+    let found = event(9);
     page.hits = vec![SearchHit::new(CONVERSATION, found.encode_body().into(), true)].into();
     (page.before_ms, page.before_id) = (found.time_ms, found.message_id);
     (page.searched, page.total) = (1, 9);

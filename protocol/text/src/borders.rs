@@ -28,7 +28,8 @@ pub fn cut_chars(text: &str, max_chars: usize) -> &str {
 ///
 /// Only scripts with capitals count, because the others attach particles to a marked word.
 pub fn is_within_word(before: &str, after: &str, opens: bool) -> bool {
-    let (before, after) = (last_base(before), after.chars().next());
+    let before = last_base(before);
+    let after = after.chars().next();
     let (outside, inside) = if opens { (before, after) } else { (after, before) };
     let is_unspaced = |letter: char| Class::of(letter) == Class::Unspaced || CJK_PUNCTUATION.contains(letter);
     outside.is_some_and(|letter| letter.is_ascii_digit() || letter.is_lowercase() || letter.is_uppercase())

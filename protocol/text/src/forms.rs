@@ -67,9 +67,11 @@ pub(crate) fn decomposed(letters: std::str::Chars<'_>, compatible: bool) -> Vec<
 
 /// Composes decomposed characters.
 pub(crate) fn composed(mut parts: Vec<char>) -> Vec<char> {
-    let (mut kept, mut base) = (0, None::<usize>);
+    let mut kept = 0;
+    let mut base = None::<usize>;
     for next in 0..parts.len() {
-        let (part, own) = (parts[next], order(parts[next]));
+        let part = parts[next];
+        let own = order(parts[next]);
         let reached = base.filter(|base| base + 1 == kept || order(parts[kept - 1]) < own);
         if let Some((base, both)) = reached.and_then(|base| Some((base, pair(parts[base], part)?))) {
             parts[base] = both;

@@ -27,7 +27,9 @@ pub fn link<'a>(text: &'a str, marks: &[&str]) -> Option<&'a str> {
 
 /// Returns the length of an address without its scheme, up to the first character that ends it.
 fn length(text: &str, marks: &[&str]) -> usize {
-    let (mut open, mut in_host, mut last) = ([0_usize; BRACKETS.len()], true, '/');
+    let mut open = [0_usize; BRACKETS.len()];
+    let mut in_host = true;
+    let mut last = '/';
     for (at, letter) in text.char_indices() {
         let rest = &text[at..];
         in_host &= !matches!(letter, '/' | '?' | '#');

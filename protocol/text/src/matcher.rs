@@ -76,7 +76,8 @@ mod tests {
             other in proptest::collection::vec(LETTERS, 0..3),
             (from, length) in (0_usize..8, 1_usize..4),
         ) {
-            let (text, other) = (letters.concat(), other.concat());
+            let text = letters.concat();
+            let other = other.concat();
             let part: String = letters.iter().skip(from).take(length).map(String::as_str).collect();
             for typed in [&part, &crate::fold(&part), &other] {
                 let query = Query::new(typed);

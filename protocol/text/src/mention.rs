@@ -121,7 +121,8 @@ impl Mention<'_> {
     /// Returns the handles that the mention may mean. It means the first one that exists: the
     /// likely ones come first, and among them the longest.
     pub fn candidates(&self) -> Vec<Candidate> {
-        let (mut likely, mut others) = (Vec::new(), Vec::new());
+        let mut likely = Vec::new();
+        let mut others = Vec::new();
         for end in self.ends() {
             let typed = &self.text[self.handle..end];
             let key = handle_key(typed);
@@ -144,7 +145,8 @@ impl Mention<'_> {
         let mut guess: Option<Candidate> = None;
         for longer in self.candidates().into_iter().rev().filter(|one| one.is_likely) {
             if let Some(Candidate { end, key, .. }) = &guess {
-                let (rest, last) = (&self.text[*end..], last_base(key).map(Class::of));
+                let rest = &self.text[*end..];
+                let last = last_base(key).map(Class::of);
                 let changes_script = rest.starts_with(|next| Class::of(next) == Class::Unspaced);
                 if rest.starts_with([',', ';', '!', '?', '\'', '"', '/', '(', ')', '*', '~', '<', '>'])
                     || rest.starts_with("..")

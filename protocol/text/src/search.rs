@@ -60,7 +60,8 @@ pub struct Excerpt {
 impl Query {
     pub fn new(text: &str) -> Self {
         let words = Words::of(text);
-        let (mut terms, mut done) = (Vec::new(), 0);
+        let mut terms = Vec::new();
+        let mut done = 0;
         for token in &words.tokens {
             if token.kind == Kind::Part || token.at < done {
                 continue;
@@ -100,7 +101,8 @@ impl Query {
     }
 
     fn extents(&self, text: &str, words: &Words) -> Vec<Range<usize>> {
-        let (mut extents, mut matched) = (Vec::<Range<usize>>::new(), 0);
+        let mut extents = Vec::<Range<usize>>::new();
+        let mut matched = 0;
         for token in &words.tokens {
             for term in self.terms.iter().filter(|term| term.begins(words, token)) {
                 matched = matched.max(token.at + term.0.len());
@@ -131,7 +133,8 @@ impl Query {
             let count = if token.kind == Kind::Letter { 1 } else { LETTERS_PER_WORD };
             slots.extend(std::iter::repeat_n(&token.source, count));
         }
-        let (first_match, length) = (matches.first()?.start, EXCERPT * LETTERS_PER_WORD);
+        let first_match = matches.first()?.start;
+        let length = EXCERPT * LETTERS_PER_WORD;
         let first = slots.partition_point(|slot| slot.end <= first_match).saturating_sub(LEAD * LETTERS_PER_WORD);
         let first = first.min(slots.len().saturating_sub(length));
         let start = if first == 0 { 0 } else { slots[first].start };

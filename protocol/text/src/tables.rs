@@ -39,7 +39,8 @@ pub(crate) static DIGITS: LazyLock<Table> = table!("digits");
 
 impl Table {
     fn new(steps: &str, texts: &'static str) -> Self {
-        let (mut table, mut letter) = (Vec::new(), 0);
+        let mut table = Vec::new();
+        let mut letter = 0;
         for (step, text) in steps.split(' ').map_while(|step| step.parse::<u32>().ok()).zip(texts.split('\0')) {
             letter += step;
             table.push((letter, text));

@@ -119,7 +119,8 @@ impl Words {
         let end = self.folded.len();
         self.folded.push_str(if kind == Kind::Letter && next != Some(kind) { "  " } else { " " });
         let Some(Token { kind: Kind::Word, at, source }) = self.tokens.last() else { return };
-        let (start, source) = (*at, source.clone());
+        let start = *at;
+        let source = source.clone();
         let mut breaks = std::mem::take(&mut self.breaks);
         breaks.push(end);
         for part in breaks.windows(2).filter(|part| part[0] < part[1]) {

@@ -18,7 +18,8 @@ const SIGNATURE_BYTES: usize = 64;
 /// (`spec/encryption.md`, 14.1). Its place in the package does not matter, so no MLS is parsed.
 pub(crate) fn is_signed(package: &[u8], actor: Actor, identity: &PublicKey, leaf: &PublicKey) -> bool {
     let ids = [actor.account.0.to_be_bytes(), actor.device.0.to_be_bytes()].concat();
-    let (start, signed) = ([&ids[..], identity].concat(), [&b"rove/1 leaf"[..], &ids, leaf].concat());
+    let start = [&ids[..], identity].concat();
+    let signed = [&b"rove/1 leaf"[..], &ids, leaf].concat();
     let signature = package.windows(start.len() + SIGNATURE_BYTES).find_map(|bytes| bytes.strip_prefix(&start[..]));
     signature.is_some_and(|signature| UnparsedPublicKey::new(&ED25519, identity).verify(&signed, signature).is_ok())
 }

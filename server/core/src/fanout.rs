@@ -135,8 +135,10 @@ mod tests {
                 let set = |key: &str| -> BTreeSet<AccountId> {
                     arguments[key].split(',').filter(|id| !id.is_empty()).map(|id| id.parse().unwrap()).collect()
                 };
-                let (members, online) = (set("members"), set("online"));
-                let (members, online) = (Counted::new(&members), Counted::new(&online));
+                let members = set("members");
+                let online = set("online");
+                let members = Counted::new(&members);
+                let online = Counted::new(&online);
                 let mut notified = Vec::new();
                 audience(&members, &online, &mut |account| notified.push(account.to_string()));
                 let walked = members.walked.get() + online.walked.get();

@@ -60,7 +60,8 @@ fn body(card: &Value, markup: &mut impl Markup) -> Text {
     let mut lines = vec![linked(card, ["title", "title_link"], Style::BOLD, markup), field(card, "text", markup)];
     lines.push(markup.blocks(card.list("blocks")));
     for pair in card.list("fields") {
-        let (mut line, value) = (Text::default(), field(pair, "value", markup));
+        let mut line = Text::default();
+        let value = field(pair, "value", markup);
         line.append(field(pair, "title", markup), Style::BOLD);
         line.push(if line.is_blank() || value.is_blank() { "" } else { ": " });
         line.append(value, Style::PLAIN);

@@ -192,14 +192,17 @@ impl Converter<'_> {
 
     /// Converts the mentions and emoji of the pending characters.
     fn flush(&mut self) {
-        let (pending, style, mut done) = (std::mem::take(&mut self.pending), self.style(), 0);
+        let pending = std::mem::take(&mut self.pending);
+        let style = self.style();
+        let mut done = 0;
         self.is_after_marker &= pending.is_empty();
         if let Some((_, label)) = self.links.last_mut() {
             label.push_str(&pending);
         }
         let addresses = addresses(&pending);
         for (start, sign) in pending.match_indices([':', '@', '~']).filter(|(at, _)| !is_within(&addresses, *at)) {
-            let (Some(before), rest) = (pending.get(done..start), &pending[start..]) else { continue };
+            let Some(before) = pending.get(done..start) else { continue };
+            let rest = &pending[start..];
             let emoji = || emoji::at(before, rest).map(|(emoji, length)| (Text::from(emoji), length));
             if let Some((found, length)) = if sign == ":" { emoji() } else { (self.names)(rest, &pending[..start]) } {
                 self.text.styled(before, style);

@@ -238,7 +238,8 @@ mod tests {
     use super::*;
 
     fn items(bytes: &[u8]) -> io::Result<Vec<Value>> {
-        let (mut items, mut values) = (Items::new(io::BufReader::with_capacity(7, bytes)), Vec::new());
+        let mut items = Items::new(io::BufReader::with_capacity(7, bytes));
+        let mut values = Vec::new();
         while let Some(item) = items.next_item()? {
             values.push(json(item)?.0);
         }

@@ -61,7 +61,8 @@ impl Spool {
         let mut out = BufWriter::with_capacity(256 * 1024, &*self.sorted.file.insert(file));
         self.waiting.sort_by_key(|(channel, time_ms, _)| (*channel, *time_ms));
         for messages in self.waiting.chunk_by(|one, other| one.0 == other.0) {
-            let (channel, start) = (messages[0].0, self.written);
+            let channel = messages[0].0;
+            let start = self.written;
             for (_, _, extent) in messages {
                 out.write_all(&(extent.len() as u64).to_le_bytes())?;
                 out.write_all(&self.bytes[extent.clone()])?;

@@ -66,7 +66,8 @@ fn without_ago(text: &str) -> &str {
 
 fn moment(text: &str, now: &ZonedDateTime, may_complete: bool) -> Result<ZonedDateTime, DateError> {
     let here = now.time_zone().clone();
-    let (written, text) = (unquote(text), folded(text));
+    let written = unquote(text);
+    let text = folded(text);
     let moment = if let Some(exact) = written.parse().ok().or_else(|| unix_time(&text, may_complete)) {
         Timestamp::to_zoned_datetime(exact, here)
     } else if let Ok(local) = written.parse::<DateTime>() {
@@ -127,7 +128,8 @@ fn split_clock(text: &str) -> Option<(String, Option<Time>, Option<Offset>)> {
     let (before, rest) = text.split_at(to_hour.trim_end_matches(is_digit).len());
     let (clock, rest) = rest.split_at(rest.find(|c| !is_digit(c) && c != ':' && c != '.').unwrap_or(rest.len()));
     let (hour, minutes) = clock.split_once(':').unwrap_or((clock, "00"));
-    let (hour, rest) = (hour.parse::<u8>().ok()?, rest.trim_start());
+    let hour = hour.parse::<u8>().ok()?;
+    let rest = rest.trim_start();
     let (hour, rest) = match (rest.strip_prefix("am"), rest.strip_prefix("pm")) {
         (None, None) => (hour, rest),
         _ if !(1..=12).contains(&hour) => return None,

@@ -48,7 +48,8 @@ pub fn duration(text: &str) -> Result<Duration, Invalid> {
         return Ok(exact);
     }
     let one = ["a ", "an ", "one "].iter().find_map(|word| lower.strip_prefix(word)).map(|unit| format!("1{unit}"));
-    let (mut rest, mut sum_ms) = (one.as_deref().unwrap_or(&lower), 0_u64);
+    let mut rest = one.as_deref().unwrap_or(&lower);
+    let mut sum_ms = 0_u64;
     loop {
         let (number, after) = split_number(rest);
         let after = after.trim_start();
@@ -74,7 +75,8 @@ pub fn count_of(unit: Duration, text: &str) -> Result<u64, Invalid> {
     if let Ok(count) = folded(text).parse() {
         return Ok(count);
     }
-    let (given, one) = (duration(text)?.as_nanos(), unit.as_nanos().max(1));
+    let given = duration(text)?.as_nanos();
+    let one = unit.as_nanos().max(1);
     if given % one != 0 {
         return Err(Invalid::new(format!("the time must be a multiple of {} s", unit.as_secs())));
     }

@@ -58,7 +58,8 @@ impl Progress {
 
 /// Asks the operator before a destructive step. Input that is no terminal never counts as consent.
 pub fn confirmed(question: &str) -> bool {
-    let (input, mut answer) = (std::io::stdin(), String::new());
+    let input = std::io::stdin();
+    let mut answer = String::new();
     if !input.is_terminal() {
         return false;
     }

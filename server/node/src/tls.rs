@@ -222,7 +222,8 @@ impl Served {
     }
 
     fn quic_key(&self) -> Arc<CertifiedKey> {
-        let (identity, mut short) = (self.current(), self.short_lived.lock());
+        let identity = self.current();
+        let mut short = self.short_lived.lock();
         if short.as_ref().is_some_and(|short| short.needs_renewal(now())) {
             *short = ShortLived::new(&identity, now());
         }
@@ -355,7 +356,8 @@ mod tests {
     use super::*;
 
     fn made(dir: &Path) -> (PathBuf, PathBuf) {
-        let (cert, key) = (dir.join("cert.pem"), dir.join("key.pem"));
+        let cert = dir.join("cert.pem");
+        let key = dir.join("key.pem");
         make_development_certificate(&cert, &key, Some("chat.example")).unwrap();
         (cert, key)
     }
@@ -393,8 +395,10 @@ mod tests {
 
     #[test]
     fn an_issued_chain_is_served_only_with_its_key() {
-        let (dir, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let ((cert, key), (other_cert, other_key)) = (made(dir.path()), made(other.path()));
+        let dir = tempfile::tempdir().unwrap();
+        let other = tempfile::tempdir().unwrap();
+        let (cert, key) = made(dir.path());
+        let (other_cert, other_key) = made(other.path());
         let served = Served::new(Identity::load(&cert, &key).unwrap());
         for wrong in [String::new(), fs::read_to_string(&other_cert).unwrap()] {
             assert!(served.issue(&wrong).is_err() && served.issued().is_none());

@@ -102,7 +102,8 @@ impl Caller {
             return Err(CallError::Impossible("the address is no webhook".to_owned()));
         };
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
-        let (url, headers) = (self.url(url)?, signed_headers(secret.as_bytes(), now, &body));
+        let url = self.url(url)?;
+        let headers = signed_headers(secret.as_bytes(), now, &body);
         let request = post(url, headers, body.into());
         let send = || self.http[traffic as usize].send(&request);
         let exchange = async {

@@ -93,7 +93,8 @@ impl Fcm {
         let answer =
             self.client.post(&Post { endpoint: account.token_url.clone(), headers, body: body.into() }).await?;
         let json = answer.json();
-        let (token, seconds) = (json["access_token"].as_str(), json["expires_in"].as_u64());
+        let token = json["access_token"].as_str();
+        let seconds = json["expires_in"].as_u64();
         let value = token.and_then(|token| HeaderValue::try_from(format!("Bearer {token}")).ok());
         let (Some(mut value), Some(seconds)) = (value, seconds) else {
             // A fault of the configuration or of Google, so a retry may succeed.

@@ -117,7 +117,8 @@ mod tests {
     #[test]
     fn a_generated_key_is_read_back_the_same() {
         let pem = PushKey::generate().unwrap();
-        let (one, two) = (PushKey::from_pem(pem.as_bytes()).unwrap(), PushKey::from_pem(pem.as_bytes()).unwrap());
+        let one = PushKey::from_pem(pem.as_bytes()).unwrap();
+        let two = PushKey::from_pem(pem.as_bytes()).unwrap();
         assert_eq!(one.public_key(), two.public_key());
         assert_eq!(one.public_key().len(), 87);
         let other = PushKey::from_pem(PushKey::generate().unwrap().as_bytes()).unwrap();
@@ -145,7 +146,8 @@ mod tests {
         }
         der.splice(scalar + 37..scalar + 37, curve);
         let encoded = pem::encode("PRIVATE KEY", &der);
-        let (one, two) = (PushKey::from_pem(pem.as_bytes()).unwrap(), PushKey::from_pem(encoded.as_bytes()).unwrap());
+        let one = PushKey::from_pem(pem.as_bytes()).unwrap();
+        let two = PushKey::from_pem(encoded.as_bytes()).unwrap();
         let target = crate::Target::fcm("token").unwrap();
         let sealed = one.seal().seal(b"device", &target).unwrap();
         assert_eq!(two.seal().open(b"device", &sealed).unwrap(), target);

@@ -154,7 +154,8 @@ mod tests {
     #[test]
     fn a_conversation_has_another_collapse_id_on_each_device() {
         let mut message = Message::new([0; 16], Value::Null).unwrap();
-        let (one, two) = (Target::fcm("one").unwrap(), Target::fcm("two").unwrap());
+        let one = Target::fcm("one").unwrap();
+        let two = Target::fcm("two").unwrap();
         assert_eq!(message.collapse_id(&one), None);
         message.collapse = Some(b"conversation".to_vec());
         assert_eq!(message.collapse_id(&one), message.collapse_id(&one));

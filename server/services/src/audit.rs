@@ -56,8 +56,8 @@ pub struct Audit {
 
 impl Audit {
     pub fn new(node: Node) -> Arc<Self> {
-        let (queue, recent) =
-            (Mutex::new(AuditQueue::new(rand::random())), Mutex::new((Instant::now(), HashSet::new())));
+        let queue = Mutex::new(AuditQueue::new(rand::random()));
+        let recent = Mutex::new((Instant::now(), HashSet::new()));
         Arc::new(Self { node, queue, recent, file: OnceLock::new(), saved: Mutex::default() })
     }
 
@@ -227,7 +227,8 @@ impl Trace {
 
     /// Adds a detail. It must be neither a secret nor the text of a message.
     pub fn note(&self, name: &str, value: &dyn Display) {
-        let (value, details) = (value.to_string(), &mut self.record.lock().details);
+        let value = value.to_string();
+        let details = &mut self.record.lock().details;
         // People paste a key where its id belongs.
         let value = if value.contains(KEY_PREFIX) { "(a key)" } else { rove_text::cut(&value, TEXT) };
         if details.len() < DETAILS {

@@ -33,7 +33,8 @@ impl Expiry {
 
     /// Updates the metrics and warns, until `stop` is cancelled.
     pub async fn watch(self: Arc<Self>, stop: CancellationToken) {
-        let (mut updates, mut warnings) = (tokio::time::interval(UPDATE_EVERY), tokio::time::interval(WARN_EVERY));
+        let mut updates = tokio::time::interval(UPDATE_EVERY);
+        let mut warnings = tokio::time::interval(WARN_EVERY);
         loop {
             tokio::select! {
                 _ = updates.tick() => self.update_metrics(),
@@ -54,7 +55,8 @@ impl Expiry {
     }
 
     fn warn_if_soon(&self) {
-        let (clients, now) = (self.clients.current().validity(), now());
+        let clients = self.clients.current().validity();
+        let now = now();
         if clients.ends_soon(now) {
             match self.clients.issued() {
                 Some(_) => warn("acme", clients.left(now), "`rove-server cluster status` shows why it is not renewed"),

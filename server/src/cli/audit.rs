@@ -49,7 +49,8 @@ pub(super) struct AuditArgs {
 }
 
 pub(super) fn run(args: &AuditArgs) -> Result<(), AdminCliError> {
-    let (text, now) = (args.since.join(" "), Timestamp::now().to_zoned_datetime(TimeZone::UTC));
+    let text = args.since.join(" ");
+    let now = Timestamp::now().to_zoned_datetime(TimeZone::UTC);
     let since = (!args.since.is_empty()).then(|| rove_input::since(&text, &now)).transpose();
     let since = since.map_err(|error| AdminCliError::Since(text, error))?;
     let since_ms = since.map_or(0, |since| since.timestamp().as_millisecond().max(0));
@@ -62,7 +63,8 @@ pub(super) fn run(args: &AuditArgs) -> Result<(), AdminCliError> {
         let limit = (args.limit.get() - found).min(LARGEST_PAGE);
         asked(&args.config, Method::GET, &format!("/v1/audit?since_ms={since_ms}&limit={limit}{texts}"), None::<&()>)
     };
-    let (mut all, mut progress) = (page(args.after.as_deref(), 0)?, Progress::default());
+    let mut all = page(args.after.as_deref(), 0)?;
+    let mut progress = Progress::default();
     while all.next.is_some() && all.records.len() < args.limit.get() {
         progress.show(format_args!("searching; found {} records", all.records.len()));
         let more = page(all.next.as_deref(), all.records.len())?;

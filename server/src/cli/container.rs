@@ -129,7 +129,8 @@ fn copy_from_backup(url: &str, key: &Path, SharedArgs { out, bucket, .. }: &Shar
 /// Lets a restored node use the files in `shared`, so that the other containers can join it. A node
 /// that has peers with its own authority keeps that one.
 fn share_with_restored(shared: &Path, source: &Source) -> Result<(), Box<dyn std::error::Error>> {
-    let (Ok(config), Some(file)) = (source.read(), &source.file) else { return Ok(()) };
+    let Ok(config) = source.read() else { return Ok(()) };
+    let Some(file) = &source.file else { return Ok(()) };
     let ca_key = config.cluster.as_ref().and_then(|cluster| cluster.ca_key.as_ref());
     if config.rehearsal
         || ca_key != Some(&file.with_file_name(RESTORED_CA_KEY))

@@ -114,7 +114,8 @@ pub(super) fn manage(command: &GroupCommand) -> Result<(), AdminCliError> {
 }
 
 fn list(args: &ListArgs) -> Result<(), AdminCliError> {
-    let (mut all, mut progress) = (Groups { groups: Vec::new(), next: args.after.clone() }, Progress::default());
+    let mut all = Groups { groups: Vec::new(), next: args.after.clone() };
+    let mut progress = Progress::default();
     let search = escaped(args.search.as_deref().unwrap_or_default());
     loop {
         let after = all.next.map(|after| format!("&after={}", escaped(&after))).unwrap_or_default();
@@ -141,7 +142,8 @@ fn delete(target: &Target, yes: bool) -> Result<(), AdminCliError> {
         }
         super::backup::before_erasure(&target.config)?;
     }
-    let (mut details, mut progress) = (target.ask(Method::DELETE)?, Progress::default());
+    let mut details = target.ask(Method::DELETE)?;
+    let mut progress = Progress::default();
     if details.group.events_to_erase > 0 {
         say("The group is deleted. The cluster now erases it, also if this command ends early.");
     }

@@ -108,7 +108,8 @@ pub(super) fn run(args: &InitArgs) -> Result<(), InitError> {
 
 /// Writes the files of a new node, and returns its certificate for clients.
 pub(super) fn write(site: &Site, acme: &AcmeArgs, audience: Audience) -> Result<Identity, InitError> {
-    let (config, cluster_listen) = (site.dir.join(CONFIG), site.cluster_listen());
+    let config = site.dir.join(CONFIG);
+    let cluster_listen = site.cluster_listen();
     if cluster_listen == site.listen {
         return Err(InitError::SamePort);
     }
@@ -218,7 +219,8 @@ fn authority(dir: &Path) -> Result<String, PkiError> {
 /// Loads the certificate in `dir`, and creates one for `hosts` if there is none. An existing one
 /// stays as it is, because other nodes or browsers may have it.
 pub(super) fn certificate(dir: &Path, hosts: &[String]) -> Result<Identity, TlsError> {
-    let (cert, key) = (dir.join("cert.pem"), dir.join("key.pem"));
+    let cert = dir.join("cert.pem");
+    let key = dir.join("key.pem");
     if !cert.exists() && !key.exists() {
         tls::make_development_certificate(&cert, &key, hosts.first().map(String::as_str))?;
         return tls::with_names(&cert, &key, hosts);

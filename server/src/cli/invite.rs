@@ -81,7 +81,8 @@ pub(super) async fn run(args: &InviteArgs) -> Result<(), ClusterCliError> {
 }
 
 async fn invite(InviteArgs { count, replace, valid_s, config, .. }: &InviteArgs) -> Result<(), ClusterCliError> {
-    let (data_dir, invite) = (config.data_dir()?, Invite { count: *count, replace: *replace, valid_s: *valid_s });
+    let data_dir = config.data_dir()?;
+    let invite = Invite { count: *count, replace: *replace, valid_s: *valid_s };
     let deadline = Instant::now() + STARTS_WITHIN;
     let Invited { tokens, addresses, .. } = loop {
         match ask(&data_dir, Method::POST, PATH, Some(&invite)).await {

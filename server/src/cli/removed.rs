@@ -106,7 +106,8 @@ mod tests {
     fn keys_that_others_may_use_are_not_the_nodes_own() {
         let dir = tempfile::tempdir().unwrap();
         let root = dir.path().canonicalize().unwrap();
-        let (home, data_dir) = (root.join("node"), root.join("data"));
+        let home = root.join("node");
+        let data_dir = root.join("data");
         for folder in ["node/cluster-ca", "node/letsencrypt", "data/acme", "shared"] {
             fs::create_dir_all(root.join(folder)).unwrap();
         }

@@ -28,7 +28,8 @@ pub(super) struct RenewArgs {
 }
 
 pub(super) fn command(args: &RenewArgs) -> Result<(), ClusterCliError> {
-    let (dir, mut progress) = (args.config.data_dir()?, Progress::default());
+    let dir = args.config.data_dir()?;
+    let mut progress = Progress::default();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     runtime.map_err(ClusterCliError::Runtime)?.block_on(async {
         let mut method = Method::POST;

@@ -119,7 +119,8 @@ fn save(SaveArgs { report, directory, config }: &SaveArgs) -> Result<(), AdminCl
         super::say(&format!("report {report} has no files; `rove-server admin report list` shows its texts"));
     }
     std::fs::create_dir_all(directory).map_err(|error| SaveError::Write(directory.clone(), error))?;
-    let (data_dir, runtime) = (config.data_dir()?, runtime()?);
+    let data_dir = config.data_dir()?;
+    let runtime = runtime()?;
     for file in found.messages.iter().flat_map(|message| &message.files) {
         let segment = |index| {
             let path = format!("/v1/reports/{report}/files/{}/{index}", file.sha256);
@@ -146,9 +147,11 @@ pub(super) fn decrypt(
     };
     let failed = |error| SaveError::Write(path.to_owned(), error);
     let create = |path: &Path| File::options().write(true).create(true).truncate(true).mode(0o600).open(path);
-    let (mut original, count) = (create(path).map_err(failed)?, segments::count(size));
+    let mut original = create(path).map_err(failed)?;
+    let count = segments::count(size);
     for index in 0..count {
-        let (mut bytes, nonce) = (segment(index)?, segments::nonce(index, index + 1 == count));
+        let mut bytes = segment(index)?;
+        let nonce = segments::nonce(index, index + 1 == count);
         let Ok(plain) = key.open_in_place(Nonce::assume_unique_for_key(nonce), Aad::empty(), &mut bytes) else {
             return Ok(false);
         };

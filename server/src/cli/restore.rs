@@ -90,9 +90,11 @@ fn nodes(text: &str) -> Result<u8, String> {
 }
 
 pub(super) fn command(args: &RestoreArgs) -> Result<(), BackupCliError> {
-    let (patience, mut placement) = (patience(), placement(args)?);
+    let patience = patience();
+    let mut placement = placement(args)?;
     Environment::of_process().use_proxy()?;
-    let (destination, key) = (args.bucket.destination(&args.url)?, Key::read(&args.key)?);
+    let destination = args.bucket.destination(&args.url)?;
+    let key = Key::read(&args.key)?;
     let repository = Repository::open(&destination, key.clone(), patience.clone())?;
     if let Some(token) = &args.token {
         placement.founding = Founding::from_token(token, &key)?;
@@ -151,7 +153,8 @@ fn placement(args: &RestoreArgs) -> Result<Placement, BackupCliError> {
         cluster_listen.get_or_insert_with(|| free_port(clients.ip(), clients.port()));
     }
     let data_dir = named_data_dir(args)?.unwrap_or_else(|| installed::data_dir(&args.dir).into());
-    let (dir, media_dir) = (args.dir.clone(), variable(args, "media.dir")?.unwrap_or_default());
+    let dir = args.dir.clone();
+    let media_dir = variable(args, "media.dir")?.unwrap_or_default();
     let host = args.host.clone();
     let mut founding = Founding::first_of(args.nodes.unwrap_or(1));
     founding.journal = args.journal;
@@ -160,11 +163,13 @@ fn placement(args: &RestoreArgs) -> Result<Placement, BackupCliError> {
 
 fn next_steps(restored: &Restored, Placement { dir, founding, .. }: &Placement, url: &str) -> String {
     let start = installed::start_command(dir);
-    let (number, began) = (restored.entry.number, time(restored.entry.time_ms));
+    let number = restored.entry.number;
+    let began = time(restored.entry.time_ms);
     let notes: Vec<_> = restored.notes.iter().map(|note| format!("note: {note}\n")).collect();
     let notes = notes.concat();
     let config = dir.join("rove.toml");
-    let (config, dir) = (word(config.display()), dir.display());
+    let config = word(config.display());
+    let dir = dir.display();
     if restored.config.rehearsal {
         return format!(
             "restored backup {number} of {began} to {dir}, as a rehearsal

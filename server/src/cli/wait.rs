@@ -78,7 +78,8 @@ impl Readiness {
 }
 
 pub(super) async fn run(args: &WaitArgs) -> Result<(), ClusterCliError> {
-    let (data_dir, began) = (args.config.data_dir()?, Instant::now());
+    let data_dir = args.config.data_dir()?;
+    let began = Instant::now();
     let deadline = began + args.timeout;
     let mut last = Readiness::not_yet("this node does not answer".to_owned());
     let mut said: Option<(String, Instant)> = None;

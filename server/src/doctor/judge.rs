@@ -171,7 +171,9 @@ fn files(facts: &Facts, found: &mut Findings) {
 }
 
 fn file(FileFacts { key, path, kind, inode, error }: &FileFacts, user: &User, found: &mut Findings) {
-    let (subject, path, name) = (format!("{} ({key})", path.display()), word(path.display()), &user.name);
+    let subject = format!("{} ({key})", path.display());
+    let path = word(path.display());
+    let name = &user.name;
     let is_written = matches!(kind, FileKind::Directory | FileKind::Data);
     let chown = format!("chown {}{name} {path}", if *kind == FileKind::Data { "-R " } else { "" });
     match error {
@@ -229,7 +231,8 @@ fn certificates(facts: &Facts, found: &mut Findings) {
     if facts.config.cluster.as_ref().is_some_and(ClusterSection::signs)
         && let Some(until) = facts.metric("rove_node_certificate_expires").filter(|until| *until > 0)
     {
-        let (validity, renew) = (Validity { from: 0, until }, "the node's log says why it cannot sign a new one");
+        let validity = Validity { from: 0, until };
+        let renew = "the node's log says why it cannot sign a new one";
         period("the node's own certificate", validity, facts.now, (EXPIRY_ADVICE, EXPIRY_FAULT), renew, found);
     }
     found.otherwise_ok(fine);
@@ -349,7 +352,8 @@ fn space(facts: &Facts, found: &mut Findings) {
                 found.fault(format!("the disk of {key} is read-only"), "mount it for writing; check `dmesg` first");
             }
             Ok(Space { free, .. }) if *free <= needed => {
-                let (free, needed) = (size(*free), size(needed));
+                let free = size(*free);
+                let needed = size(needed);
                 found.fault(format!("the disk of {key} has {free} free; {refused} need more than {needed}"), MORE);
             }
             Ok(_) => {}
@@ -370,7 +374,8 @@ fn open_files(facts: &Facts, found: &mut Findings) {
         Some(limit) => ("the node", limit),
         None => ("a node started from this shell", facts.own_max_files),
     };
-    let (open, streams) = (facts.metric("process_open_fds").unwrap_or(0), facts.config.notification_streams as u64);
+    let open = facts.metric("process_open_fds").unwrap_or(0);
+    let streams = facts.config.notification_streams as u64;
     let what = format!("{whose} may open {limit} files");
     let wanted = streams.saturating_mul(2).max(open * 2).max(65_536);
     let raise = format!("raise the limit to {wanted} (LimitNOFILE in systemd, or `ulimit -Hn`), and restart the node");

@@ -68,10 +68,12 @@ pub(super) fn all(source: &Source) -> io::Result<Result<Facts, String>> {
     let provider = issuer.map(|issuer| runtime.block_on(issuer.report()));
     // A look-up of a name may still run.
     runtime.shutdown_background();
-    let (data, media) = (files::nearest(&config.data_dir), files::nearest(&config.media.directory(&config.data_dir)));
+    let data = files::nearest(&config.data_dir);
+    let media = files::nearest(&config.media.directory(&config.data_dir));
     let space = |dir: &Path| space_of(dir).map_err(|error| format!("{}: {error}", dir.display()));
     let probed = data.clone();
-    let (backups, data_dir) = (config.own_backup().ok().cloned(), config.data_dir.clone());
+    let backups = config.own_backup().ok().cloned();
+    let data_dir = config.data_dir.clone();
     Ok(Ok(Facts {
         file: source.file.clone(),
         has_file_nearby: std::path::Path::new("rove.toml").exists(),
@@ -187,7 +189,8 @@ fn last_write(data_dir: &Path) -> Option<u64> {
 fn clients_certificate(config: &Config) -> Result<Certificate, String> {
     let identity = Identity::load(&config.tls_cert, &config.tls_key).map_err(|error| error.to_string())?;
     let ordered = config.acme.as_ref().and_then(|_| rove_server_services::acme::issued(&config.data_dir, &identity));
-    let (is_ordered, identity) = (ordered.is_some(), ordered.unwrap_or(identity));
+    let is_ordered = ordered.is_some();
+    let identity = ordered.unwrap_or(identity);
     let own = identity.chain().first().ok_or("tls_cert has no certificate")?;
     let (_, parsed) = x509_parser::parse_x509_certificate(own).map_err(|error| format!("tls_cert: {error}"))?;
     let names = parsed.subject_alternative_name().ok().flatten();
@@ -205,7 +208,8 @@ fn clients_certificate(config: &Config) -> Result<Certificate, String> {
         ParsedCertificate::try_from(own).and_then(|own| rustls::client::verify_server_name(&own, &name)).is_ok()
     });
     let is_self_signed = parsed.issuer().as_raw() == parsed.subject().as_raw();
-    let (validity, names) = (identity.validity(), names.collect());
+    let validity = identity.validity();
+    let names = names.collect();
     Ok(Certificate { validity, is_self_signed, is_ordered, names, host, is_for_host })
 }
 
@@ -246,7 +250,8 @@ fn sync_time(dir: &Path) -> io::Result<Duration> {
     let mut file = File::create_new(&path)?;
     // The open file stays usable, and an interrupt leaves nothing behind.
     fs::remove_file(&path)?;
-    let (began, mut times) = (Instant::now(), Vec::new());
+    let began = Instant::now();
+    let mut times = Vec::new();
     while times.len() < 3 || (times.len() < SYNCS && began.elapsed() < SYNCS_FOR) {
         let write = Instant::now();
         file.write_all(&[1; 4_096])?;

@@ -61,7 +61,8 @@ async fn answers(address: SocketAddr) -> Option<()> {
     let any = if address.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
     let socket = UdpSocket::bind(SocketAddr::new(any, 0)).await.ok()?;
     socket.connect(address).await.ok()?;
-    let (mut packet, mut answer) = ([0; PACKET], [0xff; PACKET]);
+    let mut packet = [0; PACKET];
+    let mut answer = [0xff; PACKET];
     packet[..HEAD.len()].copy_from_slice(&HEAD);
     for _ in 0..ATTEMPTS {
         socket.send(&packet).await.ok()?;

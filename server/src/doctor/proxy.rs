@@ -18,7 +18,8 @@ pub(super) async fn probe(config: &Config) -> Vec<Result<String, String>> {
     }
     let check = |url: String| async move {
         let url = url.parse::<Uri>().ok().filter(|url| url.scheme_str() == Some("https"))?;
-        let (hop, host) = (Proxy::hop_to(&url)?, url.host()?);
+        let hop = Proxy::hop_to(&url)?;
+        let host = url.host()?;
         Some(hop.check(&url).await.map(|()| format!("{hop} opens a tunnel to {host}")))
     };
     let found = futures::future::join_all(services(config).into_iter().map(check)).await;

@@ -75,7 +75,8 @@ pub(super) async fn join(
     if config.data_dir.join(HALF_DATA).exists() {
         return Err(RunError::HalfRestored(config.data_dir.clone()));
     }
-    let (is_empty, mark) = (!has_data(&config.data_dir), source.founded());
+    let is_empty = !has_data(&config.data_dir);
+    let mark = source.founded();
     let founds_alone = config.cluster.as_ref().is_none_or(|section| section.may_found && section.peers.len() < 2);
     if let Some(mark) = mark
         && is_empty
@@ -146,9 +147,11 @@ async fn join_cluster(
     hub: &Arc<Hub>,
     admin: &mut admin::Starting,
 ) -> Result<(Node, NodeRunner, JoinedCluster), RunError> {
-    let (me, configured) = (config.node(), configured(config, section));
+    let me = config.node();
+    let configured = configured(config, section);
     let members = configured.keys().copied().collect();
-    let (keep_for_peers, keep_log_bytes) = (section.keep_log, section.keep_log_mib << 20);
+    let keep_for_peers = section.keep_log;
+    let keep_log_bytes = section.keep_log_mib << 20;
     let mut opened = Opened::open(NodeConfig { members, keep_for_peers, keep_log_bytes, ..node_config })?;
     if section.is_alone() {
         check_alone(config)?;
@@ -263,9 +266,12 @@ pub(super) fn inviter(
     keeper: Option<&Arc<MapKeeper>>,
     audit: Arc<Audit>,
 ) -> Option<Arc<Inviter>> {
-    let (section, keeper) = (config.cluster.as_ref()?, keeper?.clone());
-    let (signer, transport) = (section.signer(config.node())?, keeper.transport()?.clone());
-    let (nodes, source) = (nodes.clone(), source.clone());
+    let section = config.cluster.as_ref()?;
+    let keeper = keeper?.clone();
+    let signer = section.signer(config.node())?;
+    let transport = keeper.transport()?.clone();
+    let nodes = nodes.clone();
+    let source = source.clone();
     let data_dir = config.data_dir.clone();
     Some(Arc::new(Inviter { nodes, keeper, transport, signer, listen: section.listen, source, data_dir, audit }))
 }
@@ -302,7 +308,8 @@ fn check_space(config: &Config) -> Result<(), StartError> {
         Ok(space) => space,
         Err(source) => return Err(StartError::data_dir(&path, source)),
     };
-    let (free, reserve) = (space.free >> 20, config.disk_reserve);
+    let free = space.free >> 20;
+    let reserve = config.disk_reserve;
     if space.read_only {
         return Err(StartError::ReadOnly { path });
     }

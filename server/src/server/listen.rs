@@ -44,7 +44,8 @@ impl Listening {
     pub(super) fn announce(&self) -> Result<(), RunError> {
         let Self { quic, https, .. } = self;
         let about = self.nodes.about();
-        let (advertised, pin) = (&about.address, about.pins.first().map_or("", String::as_str));
+        let advertised = &about.address;
+        let pin = about.pins.first().map_or("", String::as_str);
         let page = self.has_plain_page.then(|| format!("http://localhost:{}/", https.port()));
         let web = page.as_ref().map(|page| format!(" web={page}")).unwrap_or_default();
         let line = format!("listening quic={quic} https={https}{web} pin={pin}");

@@ -299,7 +299,8 @@ fn web(config: &Config, page: EmbeddedPage, served: &Arc<Served>) -> Result<Web,
     if is_not_built {
         tracing::warn!("{}", Web::NOT_BUILT);
     }
-    let (origins, certificate) = (config.web_origins.clone(), Some(served.clone()));
+    let origins = config.web_origins.clone();
+    let certificate = Some(served.clone());
     Ok(Web { files: files.into(), languages, is_not_built, origins, plain: config.development, certificate })
 }
 
@@ -368,7 +369,8 @@ fn upkeep(
     disk_reserve: Arc<AtomicU64>,
     shutdown: &CancellationToken,
 ) -> impl Future<Output = ()> + use<> {
-    let (node, dir) = (nodes.node(), config.data_dir.clone());
+    let node = nodes.node();
+    let dir = config.data_dir.clone();
     let duties = carry_out_duties(nodes.clone(), disk_reserve, move || space_of(&dir), shutdown.clone());
     let raising = raise(node.clone(), keeper.cloned(), shutdown.clone());
     let opening = opening::open(node.clone(), shutdown.clone());
@@ -504,7 +506,9 @@ impl Running {
             rotator,
             api,
         };
-        let (api, http, for_peers) = (admin.api.clone(), https.task, admin.clone());
+        let api = admin.api.clone();
+        let http = https.task;
+        let for_peers = admin.clone();
         let admin = interface.serve(admin);
         Ok(Self { node, nodes, drainer, edge, http, watching, keeper, for_peers, api, admin, listening, shutdown })
     }

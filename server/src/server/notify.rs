@@ -72,7 +72,9 @@ fn report(last: &mut String, status: &str) {
 
 /// Reports what the node waits for until it has joined its cluster.
 pub(super) async fn while_joining(waiting: &Waiting) -> Infallible {
-    let (mut last, mut since, mut has_started) = (String::new(), None, false);
+    let mut last = String::new();
+    let mut since = None;
+    let mut has_started = false;
     loop {
         let what = waiting.waits_for();
         report(&mut last, &what.as_ref().map_or_else(|| "starting".to_owned(), |what| format!("waits {what}")));

@@ -30,7 +30,8 @@ pub(super) async fn short_jumps(arena: &mut Arena, until: Instant) -> Result<Fir
     while fired == 0 || Instant::now() < until {
         arena.accepts_everywhere().await?;
         let node = arena.rng.pick(&NODES).unwrap_or(1);
-        let (days, lasts_ms) = (arena.rng.between(1, 61), arena.rng.between(100, 1_500));
+        let days = arena.rng.between(1, 61);
+        let lasts_ms = arena.rng.between(100, 1_500);
         fired += u64::from(!arena.watch.led_by(node).is_empty());
         set_ahead(arena, node, days * DAY_MS)?;
         arena.pass(Duration::from_millis(lasts_ms)).await;

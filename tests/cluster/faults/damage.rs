@@ -140,7 +140,8 @@ const LOSSES: [(&str, Damage); 2] = [
 /// F17: tests one variant after the other.
 pub(super) async fn lost_files(arena: &mut Arena, until: Instant) -> Result<Fired, String> {
     let mut problems = Vec::new();
-    let (mut fired, mut round) = (Tally::of(LOSSES.map(|(what, _)| what)), 0);
+    let mut fired = Tally::of(LOSSES.map(|(what, _)| what));
+    let mut round = 0;
     while round == 0 || Instant::now() < until {
         let place = fired.turn(round);
         let (what, damage) = LOSSES[place];

@@ -35,7 +35,8 @@ const TOLERANCE_MS: u64 = 2_000;
 
 /// Compiles the library, and checks that it changes the clock.
 fn clock(dir: &Path) -> Result<PathBuf, String> {
-    let (source, library) = (dir.join("clock.c"), dir.join("clock.so"));
+    let source = dir.join("clock.c");
+    let library = dir.join("clock.so");
     std::fs::write(&source, CLOCK).map_err(|error| error.to_string())?;
     power::run(Blocking::new("cc").args(["-shared", "-fPIC", "-o"]).arg(&library).arg(&source))?;
     let date = |ahead: i64| {
@@ -63,7 +64,8 @@ struct Device {
 impl Device {
     async fn sign_up(arena: &Arena, clock: &Path, node: u64, handle: String, ahead_s: i64) -> Result<Self, String> {
         let home = arena.nodes.home(node);
-        let (host, port) = (home.clients.ip().to_string(), home.clients.port());
+        let host = home.clients.ip().to_string();
+        let port = home.clients.port();
         let address = ServerAddress { host, port, others: Vec::new(), trust: arena.nodes.trust.clone() };
         let profile = home.dir.join(&handle);
         let device = Self { handle: handle.clone(), profile, clock: clock.to_owned(), ahead_s };
@@ -121,7 +123,8 @@ fn true_ms() -> u64 {
 /// A device posts, goes offline, queues posts, and returns with another clock. Both devices must
 /// then have every message once, in order and with the right time.
 async fn absence(arena: &mut Arena, clock: &Path, round: u64, clocks: &Clocks) -> Result<(), String> {
-    let (nodes, begun_ms) = ([1 + round % 3, 1 + (round + 1) % 3], true_ms());
+    let nodes = [1 + round % 3, 1 + (round + 1) % 3];
+    let begun_ms = true_ms();
     let mut traveller = Device::sign_up(arena, clock, nodes[0], format!("traveller{round}"), clocks.before).await?;
     let friend = Device::sign_up(arena, clock, nodes[1], format!("friend{round}"), 0).await?;
     traveller.send(&friend, "1").await?;
@@ -216,7 +219,8 @@ pub(super) async fn wrong_clock(arena: &mut Arena, until: Instant) -> Result<Fir
         Ok(clock) => clock,
         Err(why) => return Ok(Fired::Skipped(format!("a wrong clock needs a C compiler: {why}"))),
     };
-    let (mut fired, mut round) = (Tally::of(["ahead, then behind", "behind, then ahead"]), 0);
+    let mut fired = Tally::of(["ahead, then behind", "behind, then ahead"]);
+    let mut round = 0;
     while round == 0 || Instant::now() < until {
         let turn = fired.turn(round);
         let before = if turn == 0 { YEAR_S } else { -YEAR_S };

@@ -146,7 +146,8 @@ async fn full(arena: &mut Arena, node: u64) -> Result<(), String> {
 }
 
 pub(super) async fn fill(arena: &mut Arena, until: Instant) -> Result<Fired, String> {
-    let (mut fired, mut round) = (Tally::of(["almost full", "full"]), 0);
+    let mut fired = Tally::of(["almost full", "full"]);
+    let mut round = 0;
     while round == 0 || Instant::now() < until {
         let node = if round % 2 == 0 { arena.watch.busiest() } else { arena.rng.pick(&NODES).unwrap_or(1) };
         almost(arena, node).await?;

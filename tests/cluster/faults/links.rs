@@ -31,7 +31,8 @@ async fn repeat(
     mut set: impl FnMut(&mut Arena, u64),
     met: impl Fn(LinkCounts) -> u64,
 ) -> Result<Fired, String> {
-    let (mut fired, mut round) = (Tally::of(variants.iter().copied()), 0);
+    let mut fired = Tally::of(variants.iter().copied());
+    let mut round = 0;
     while round == 0 || Instant::now() < until {
         let before = met(arena.mesh.counts());
         set(arena, round);
@@ -119,9 +120,11 @@ pub(super) async fn slow(arena: &mut Arena, until: Instant) -> Result<Fired, Str
 /// F27: the paths of a node drop datagrams of more than 1,200 bytes without notice, first for
 /// established connections, then also for new ones. The cluster must work nevertheless.
 pub(super) async fn black_hole(arena: &mut Arena, until: Instant) -> Result<Fired, String> {
-    let (mut fired, mut round) = (Tally::of(["established connections", "new connections"]), 0);
+    let mut fired = Tally::of(["established connections", "new connections"]);
+    let mut round = 0;
     while round == 0 || Instant::now() < until {
-        let (node, turn) = (victim(arena, round / 2), fired.turn(round));
+        let node = victim(arena, round / 2);
+        let turn = fired.turn(round);
         let before = arena.mesh.counts().too_large;
         // Single posts are small. The backlog after a short interruption fills large datagrams.
         others(node).for_each(|other| arena.mesh.set_both(node, other, Rule::CUT));

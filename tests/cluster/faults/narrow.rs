@@ -29,9 +29,11 @@ const POSTS: u64 = 5;
 const ARRIVES_WITHIN: Duration = Duration::from_secs(20);
 
 pub(super) async fn client_paths(arena: &mut Arena, until: Instant) -> Result<Fired, String> {
-    let (mut fired, mut round) = (Tally::of(["an established connection", "a new connection"]), 0);
+    let mut fired = Tally::of(["an established connection", "a new connection"]);
+    let mut round = 0;
     while round == 0 || Instant::now() < until {
-        let (node, turn) = (arena.rng.pick(&NODES).unwrap_or(1), fired.turn(round));
+        let node = arena.rng.pick(&NODES).unwrap_or(1);
+        let turn = fired.turn(round);
         let before = arena.mesh.counts().too_large;
         if turn == 1 {
             arena.mesh.set_both(CLIENT, node, NARROW);
@@ -54,7 +56,8 @@ pub(super) async fn client_paths(arena: &mut Arena, until: Instant) -> Result<Fi
 
 /// Connects through the relay, and opens a new group.
 async fn open(arena: &Arena, node: u64, round: u64) -> Result<(Session, Stream), String> {
-    let (who, tls) = (&arena.readers[0], &arena.world.tls);
+    let who = &arena.readers[0];
+    let tls = &arena.world.tls;
     // The groups of the other clients have lower numbers.
     let body = group(who.account, (PartitionId(1), arena.nodes.partitions), (round + 1) * 10_000, &[]);
     let address = arena.nodes.home(node).clients;

@@ -60,7 +60,8 @@ async fn noticed(arena: &mut Arena, node: u64, words: &str) -> Result<(), String
     arena.pass(MEANWHILE).await;
     let accepted = arena.recorder.answers(node, ErrorCode::None) - accepted;
     let leads = arena.watch.of(node).is_some_and(|views| views.iter().any(|view| view.leads));
-    let (ready, ended) = (is_ready(arena, node).await, arena.nodes.ended(node));
+    let ready = is_ready(arena, node).await;
+    let ended = arena.nodes.ended(node);
     if leads || ready || accepted > 0 || ended.is_some_and(|status| status.success()) {
         return Err(format!(
             "node {node} takes part although its disk lost acknowledged data; leads: {leads}, \
@@ -111,9 +112,11 @@ async fn copy_of(arena: &mut Arena, node: u64, running: bool) -> Result<(), Stri
 
 /// F20: repeated rounds.
 pub(super) async fn copy_back(arena: &mut Arena, until: Instant) -> Result<Fired, String> {
-    let (mut fired, mut round) = (Tally::of(COPIES), 0);
+    let mut fired = Tally::of(COPIES);
+    let mut round = 0;
     while round == 0 || Instant::now() < until {
-        let (node, variant) = (arena.watch.busiest(), fired.turn(round));
+        let node = arena.watch.busiest();
+        let variant = fired.turn(round);
         copy_of(arena, node, variant == 1).await?;
         fired.count(variant, true);
         round += 1;

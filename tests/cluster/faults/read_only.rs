@@ -110,7 +110,8 @@ pub(super) async fn turn(arena: &mut Arena, until: Instant) -> Result<Fired, Str
     if !trigger(arena, NODES[0]).is_ok_and(|path| path.exists()) {
         return Ok(Fired::Skipped("this kernel cannot simulate an error of ext4, or findmnt is missing".to_owned()));
     }
-    let (mut fired, mut rebuilt) = (0, 0);
+    let mut fired = 0;
+    let mut rebuilt = 0;
     while fired == 0 || Instant::now() < until {
         let node = if fired % 2 == 0 { arena.watch.busiest() } else { arena.rng.pick(&NODES).unwrap_or(1) };
         rebuilt += u64::from(!turn_one(arena, node).await?);

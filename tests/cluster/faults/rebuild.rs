@@ -99,7 +99,8 @@ async fn once(arena: &mut Arena, node: u64) -> Result<u64, String> {
     let config = arena.nodes.home(others[0]).dir.join("rove.toml");
     let number = node.to_string();
     let mut replacing = tokio::task::spawn_blocking(move || command(&config, &["replace", &number]));
-    let (mut before, mut killed) = (Vec::new(), 0);
+    let mut before = Vec::new();
+    let mut killed = 0;
     let deadline = Instant::now() + 2 * REBUILT_WITHIN;
     loop {
         let now = match members(arena, others[killed % 2]).await {

@@ -118,7 +118,8 @@ async fn restores(arena: &mut Arena, node: u64, since: usize) -> Result<(), Stri
 
 /// F15: one variant after the other.
 pub(super) async fn damaged(arena: &mut Arena, until: Instant) -> Result<Fired, String> {
-    let (mut fired, mut round) = (Tally::of(DAMAGES.map(|(what, ..)| what)), 0);
+    let mut fired = Tally::of(DAMAGES.map(|(what, ..)| what));
+    let mut round = 0;
     while round == 0 || Instant::now() < until {
         let place = fired.turn(round);
         let (what, runs, damage) = DAMAGES[place];

@@ -39,7 +39,8 @@ struct Throttle {
 
 impl Throttle {
     fn start(pid: u32) -> Self {
-        let (ends, pid) = (Arc::new(AtomicBool::new(false)), Pid::from_raw(pid.cast_signed()));
+        let ends = Arc::new(AtomicBool::new(false));
+        let pid = Pid::from_raw(pid.cast_signed());
         let asked = Arc::clone(&ends);
         // A thread of its own: tasks of the clients would delay it.
         let thread = std::thread::spawn(move || {
@@ -78,7 +79,8 @@ pub(super) async fn little_processor(arena: &mut Arena, until: Instant) -> Resul
     while fired == 0 || Instant::now() < until {
         let node = arena.watch.busiest();
         let pid = arena.nodes.pid(node).ok_or("the node does not run")?;
-        let (before, begun) = (used_centis(pid)?, Instant::now());
+        let before = used_centis(pid)?;
+        let begun = Instant::now();
         let throttle = Throttle::start(pid);
         let accepted = arena.accepts_everywhere().await;
         arena.pass(HOLDS.saturating_sub(begun.elapsed())).await;

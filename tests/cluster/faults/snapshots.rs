@@ -56,7 +56,8 @@ fn log_contains(arena: &Arena, node: u64, since: usize, words: &str) -> bool {
 /// its installation. The node must catch up each time.
 pub(super) async fn killed_installs(arena: &mut Arena, until: Instant) -> Result<Fired, String> {
     let moments = [BEGUN, TAKEN, INSTALLED];
-    let (mut fired, mut round) = (Tally::of(moments), 0);
+    let mut fired = Tally::of(moments);
+    let mut round = 0;
     while round == 0 || Instant::now() < until {
         let place = fired.turn(round);
         let words = moments[place];

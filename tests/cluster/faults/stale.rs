@@ -56,7 +56,8 @@ impl PreparedRequests {
     /// account to both, and adds a device. Then the account requests all of this from the suspended
     /// node, on its old session and on a new one.
     pub(super) async fn ask(self, arena: &mut Arena) -> Result<RequestsInFlight, String> {
-        let (at, tls) = (arena.nodes.home(self.node).clients, arena.world.tls.clone());
+        let at = arena.nodes.home(self.node).clients;
+        let tls = arena.world.tls.clone();
         let elsewhere = arena.nodes.home(other(self.node)).clients;
         let reader = arena.readers[READER].clone();
         let new = make(arena, other(self.node), self.partition, &[reader.account]).await?;

@@ -21,7 +21,8 @@ fn leader(arena: &Arena, partition: PartitionId) -> Option<u64> {
 
 /// F31: takes effect each time when another node leads shortly after the command.
 pub(super) async fn continuous(arena: &mut Arena, until: Instant) -> Result<Fired, String> {
-    let (mut fired, mut refused) = (0, 0);
+    let mut fired = 0;
+    let mut refused = 0;
     let mut last: Option<(PartitionId, Option<u64>)> = None;
     while fired == 0 || Instant::now() < until {
         for number in 1..=PARTITIONS {

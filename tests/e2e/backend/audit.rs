@@ -36,7 +36,8 @@ async fn the_audit_log_names_actors_and_objects_but_no_secret_or_text() {
     let table = "admin = { listen = '127.0.0.1:0', token_file = 'admin-token' }\n";
     let mut server = block_in_place(|| Server::start_with(dir.path(), table));
     sign_up(&server, "alice").await.close().await;
-    let (app, weak) = (App::create(&server, "rides"), App::with_scopes(&server, "rides", "post"));
+    let app = App::create(&server, "rides");
+    let weak = App::with_scopes(&server, "rides", "post");
     refused(&server, &format!("bot remove {}", app.key), "there is no");
     refused(&server, "bot webhook nobody https://127.0.0.1/hunter2", "");
     admin(&server, "bot create ci");

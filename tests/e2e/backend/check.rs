@@ -44,7 +44,8 @@ async fn log(chat: &Conversation) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn posts_wait_while_the_check_fails_and_keep_their_order() {
-    let (dir, receiver) = (tempfile::tempdir().unwrap(), Receiver::start().await);
+    let dir = tempfile::tempdir().unwrap();
+    let receiver = Receiver::start().await;
     let server = Server::start_with(dir.path(), &receiver.config(dir.path()));
     let (app, _ria, chat) = ride(&server).await;
     receiver.hook(&server, "check", "rides", &[]);
@@ -76,7 +77,8 @@ async fn posts_wait_while_the_check_fails_and_keep_their_order() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn allow_covers_a_failed_call_but_no_node_that_cannot_call() {
-    let (dir, receiver) = (tempfile::tempdir().unwrap(), Receiver::start().await);
+    let dir = tempfile::tempdir().unwrap();
+    let receiver = Receiver::start().await;
     let mut server = Server::start_with(dir.path(), &receiver.config(dir.path()));
     let (_, _ria, chat) = ride(&server).await;
     receiver.hook(&server, "check", "rides", &["--on-failure", "allow"]);
@@ -85,7 +87,8 @@ async fn allow_covers_a_failed_call_but_no_node_that_cannot_call() {
     assert!(metric(&server, "rove_checks_skipped_total").await > 0);
 
     assert_eq!(server.admin(&["account", "suspend", "rides"]).0, Some(0));
-    let (calls, post) = (receiver.server.requests(), chat.post("held").await);
+    let calls = receiver.server.requests();
+    let post = chat.post("held").await;
     server.wait_for_log("the bot is suspended").await;
     // After a clean stop, the hook comes from the database and not from the log.
     block_in_place(|| server.terminate());
@@ -109,14 +112,16 @@ async fn a_leader_that_dies_after_the_verdict_leaves_one_outcome() {
         let number = call.json["text"].as_str().unwrap().parse::<u64>().ok();
         (200, json!({ "allow": number.is_none_or(|number| (number + repeat).is_multiple_of(2)) }).to_string())
     });
-    let (dir, receiver) = (tempfile::tempdir().unwrap(), receiver.await);
+    let dir = tempfile::tempdir().unwrap();
+    let receiver = receiver.await;
     let keys = format!("partitions = 1\n{}", receiver.config(dir.path()));
     let mut cluster = block_in_place(|| Cluster::start_with(dir.path(), 3, &keys));
     let leader = answered("a leader", async || cluster.status(1)["partitions"][1]["leader"].as_u64()).await;
     let (_, _ria, chat) = ride(cluster.node(leader)).await;
     receiver.hook(cluster.node(leader), "check", "rides", &[]);
 
-    let (followers, mut posts) = (cluster.ids().filter(|node| *node != leader), Vec::new());
+    let followers = cluster.ids().filter(|node| *node != leader);
+    let mut posts = Vec::new();
     followers.clone().for_each(|node| cluster.node(node).pause());
     for number in 0..8 {
         posts.push((number.to_string(), chat.post(&number.to_string()).await));
@@ -134,14 +139,16 @@ async fn a_leader_that_dies_after_the_verdict_leaves_one_outcome() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_hook_keeps_its_secret_and_a_bad_address_changes_nothing() {
-    let (dir, receiver) = (tempfile::tempdir().unwrap(), Receiver::start().await);
+    let dir = tempfile::tempdir().unwrap();
+    let receiver = Receiver::start().await;
     let server = Server::start_with(dir.path(), &receiver.config(dir.path()));
     App::create(&server, "rides");
-    let (url, list) =
-        (receiver.url(), || serde_json::from_str::<Value>(&admin(&server, &["hooks", "--json"])).unwrap());
+    let url = receiver.url();
+    let list = || serde_json::from_str::<Value>(&admin(&server, &["hooks", "--json"])).unwrap();
     let secret = admin(&server, &["check", "rides", &url, "--on-failure", "allow"]);
     assert_eq!(admin(&server, &["check", "rides", &format!("{url}/private")]), secret);
-    let (before, host) = (list(), format!("127.0.0.1:{}", receiver.server.port()));
+    let before = list();
+    let host = format!("127.0.0.1:{}", receiver.server.port());
     let hook = json!({
         "bot": "rides", "kind": "check", "host": host, "problem": null, "on_failure": "allow",
         "since_ms": before["hooks"][0]["since_ms"],

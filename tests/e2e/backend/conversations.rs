@@ -20,7 +20,8 @@ pub(super) async fn open(client: &Client, conversation: &Value) -> Conversation 
 
 /// Returns one field of all objects of a list. `query` has at least one parameter.
 pub(super) async fn listed(app: &App, server: &Server, query: &str, (list, field): (&str, &str)) -> Vec<String> {
-    let (mut all, mut after) = (Vec::new(), String::new());
+    let mut all = Vec::new();
+    let mut after = String::new();
     loop {
         let page = app.must(server, &format!("GET {query}{after}"), Value::Null).await;
         all.extend(page[list].as_array().unwrap().iter().map(|one| one[field].as_str().unwrap().to_owned()));

@@ -30,7 +30,8 @@ async fn has_cards(chat: &Conversation, words: &[&str]) {
 }
 
 async fn exported(client: &Client) -> Vec<Value> {
-    let (mut all, mut after) = (Vec::new(), None);
+    let mut all = Vec::new();
+    let mut after = None;
     loop {
         let page = client.export(after.as_deref()).await.unwrap();
         let lines = page.lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
@@ -45,8 +46,10 @@ async fn exported(client: &Client) -> Vec<Value> {
 #[tokio::test(flavor = "multi_thread")]
 async fn data_survives_a_restart_is_sealed_and_leaves_with_its_text() {
     for is_encrypted in [false, true] {
-        let (dir, devices) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-        let (mut server, options) = (Server::start(dir.path()), PostOptions::default());
+        let dir = tempfile::tempdir().unwrap();
+        let devices = tempfile::tempdir().unwrap();
+        let mut server = Server::start(dir.path());
+        let options = PostOptions::default();
         let store = |name| StoreLocation::File(devices.path().join(name));
         let alice = sign_up_with(&server, "alice", store("alice")).await;
         let bob = sign_up_with(&server, "bob", store("bob")).await;
@@ -123,7 +126,8 @@ async fn the_longest_text_with_the_longest_data_arrives_or_is_refused() {
 async fn a_device_knows_bots_user_ids_and_data_also_offline() {
     let dir = tempfile::tempdir().unwrap();
     let mut server = Server::start(dir.path());
-    let (app, store) = (App::create(&server, "rides"), || StoreLocation::File(dir.path().join("ria.db")));
+    let app = App::create(&server, "rides");
+    let store = || StoreLocation::File(dir.path().join("ria.db"));
     let ria = log_in(&server, &app.token(&server, "ria").await, store()).await.unwrap();
     app.must(&server, "PUT users/dev", json!({})).await;
     let ride = json!({ "data": 81, "members": { "ria": "member", "dev": "member" } });
@@ -135,7 +139,8 @@ async fn a_device_knows_bots_user_ids_and_data_also_offline() {
     app.must(&server, "PUT conversations/81", json!({ "data": 82 })).await;
 
     let knows_all = async |chat: &Conversation| {
-        let (client, items) = (chat.client(), chat.items(2).await.unwrap());
+        let client = chat.client();
+        let items = chat.items(2).await.unwrap();
         let authors = items.iter().map(|item| (item.is_from_bot, client.user_id(item.author)));
         authors.eq([(true, None), (false, Some("dev".to_owned()))])
             && items.iter().all(|item| item.data.as_ref().is_some_and(|data| data.json == "12"))
@@ -154,7 +159,8 @@ async fn a_device_knows_bots_user_ids_and_data_also_offline() {
 async fn an_app_reads_the_policy_and_its_errors_name_it() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::builder(dir.path()).variable("ROVE_POLICY_LEAVE", "false").start();
-    let (alice, bob) = (sign_up(&server, "alice").await, sign_up(&server, "bob").await);
+    let alice = sign_up(&server, "alice").await;
+    let bob = sign_up(&server, "bob").await;
     let id = alice.create_group("Crew", &[bob.account()]).await.unwrap();
     for (removed, is_policy) in [(bob.account(), true), (alice.account(), false)] {
         let error = bob.change_members(id, &[(removed, rove_client::registry::Role::None)]).await.unwrap_err();

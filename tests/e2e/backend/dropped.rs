@@ -26,13 +26,15 @@ fn count_files(path: &std::path::Path) -> usize {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rove_8_9_4_a_group_leaves_the_disks_of_present_and_former_members() {
-    let (dir, devices) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let devices = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
     let store = |name: &str| StoreLocation::File(devices.path().join(name));
     let device = async |name| sign_up_with(&server, name, store(name)).await;
     let (alice, away, former) = tokio::join!(device("alice"), device("away"), device("former"));
     let id = alice.create_group(SECRET, &[away.account(), former.account()]).await.unwrap();
-    let (chat, files) = (alice.open_conversation(id).await.unwrap(), count_files(devices.path()));
+    let chat = alice.open_conversation(id).await.unwrap();
+    let files = count_files(devices.path());
     let data = CustomData::new("card".into(), format!("{SECRET:?}"));
     chat.set_data(Some(&data.json)).await.unwrap();
     let file = vec![Attachment::from_bytes(SECRET, "content")];
@@ -48,7 +50,8 @@ async fn rove_8_9_4_a_group_leaves_the_disks_of_present_and_former_members() {
     assert!(count_files(devices.path()) > files && containing(devices.path(), SECRET).len() >= 3);
     former.change_members(id, &[(former.account(), Role::None)]).await.unwrap();
     away.close().await;
-    let (mut feed, mut items) = (chat.timeline(50).await.unwrap(), Vec::new());
+    let mut feed = chat.timeline(50).await.unwrap();
+    let mut items = Vec::new();
     feed.next().await.unwrap().into_iter().for_each(|change| change.apply(&mut items));
 
     delete(&server, id);

@@ -48,7 +48,8 @@ impl Poller {
 /// Waits until the webhook has accepted `count` events. Returns the first copy of each.
 pub(super) async fn received(receiver: &Receiver, count: usize) -> Vec<Value> {
     answered("the events at the webhook", async || {
-        let (mut ids, calls) = (BTreeSet::new(), receiver.calls("events"));
+        let mut ids = BTreeSet::new();
+        let calls = receiver.calls("events");
         let all = calls.iter().flat_map(|call| call["events"].as_array().unwrap());
         Some(all.filter(|event| ids.insert(event["id"].to_string())).cloned().collect::<Vec<_>>())
             .filter(|all| all.len() >= count)
@@ -103,7 +104,8 @@ impl World {
         let dir = tempfile::tempdir().unwrap();
         let keys = format!("partitions = 2\n{}\n{tables}\n", receiver.config(dir.path()));
         let server = block_in_place(|| Server::start_with(&dir.path().join("node"), &keys));
-        let (app, mut poller) = (App::create(&server, "rides"), Poller::default());
+        let app = App::create(&server, "rides");
+        let mut poller = Poller::default();
         app.must(&server, "PUT users/ria", json!({})).await;
         let ride = app
             .must(&server, "PUT conversations/ride", json!({ "title": "Ride", "members": { "ria": "member" } }))
@@ -135,7 +137,8 @@ impl World {
 async fn events_tell_the_story_of_a_conversation_in_the_apps_own_ids() {
     let mut world = World::start(Receiver::start().await).await;
     let ria = world.app.client(&world.server, "ria").await;
-    let (chat, created) = (open(&ria, &world.ride).await, &world.poller.events[0]);
+    let chat = open(&ria, &world.ride).await;
+    let created = &world.poller.events[0];
     assert_eq!([&created["type"], &created["settings"]["title"]], ["conversation_created", "Ride"]);
     let seq = say(&chat, "where are you?").await;
     let [message] = world.news().await.try_into().unwrap();
@@ -246,7 +249,9 @@ async fn large_messages_neither_block_a_webhook_nor_swell_a_page() {
     let small =
         Receiver::answering(|call| (if call.json.to_string().len() > 20_000 { 413 } else { 204 }, String::new()));
     let mut world = World::start(small.await).await;
-    let (known, long, escaped) = (world.poller.events.len(), "x".repeat(8_000), "\u{1}".repeat(15_999) + "x");
+    let known = world.poller.events.len();
+    let long = "x".repeat(8_000);
+    let escaped = "\u{1}".repeat(15_999) + "x";
     let ria = world.app.client(&world.server, "ria").await;
     let chat = open(&ria, &world.ride).await;
     admin(&world.server, &["events", "rides", "off"]);
@@ -257,7 +262,8 @@ async fn large_messages_neither_block_a_webhook_nor_swell_a_page() {
     assert_eq!(page["events"].as_array().unwrap().len(), 15);
     assert_eq!(received(&world.receiver, known).await.len(), known);
     world.receiver.hook(&world.server, "events", "rides", &[]);
-    let (whole, sent) = (world.news().await, received(&world.receiver, known + 17).await);
+    let whole = world.news().await;
+    let sent = received(&world.receiver, known + 17).await;
     for (whole, sent) in whole.iter().zip(&sent[known..]) {
         assert!(if whole["text"] == long {
             whole == sent

@@ -60,10 +60,12 @@ struct World {
 
 impl World {
     async fn start() -> Self {
-        let (dir, receiver) = (tempfile::tempdir().unwrap(), Receiver::start().await);
+        let dir = tempfile::tempdir().unwrap();
+        let receiver = Receiver::start().await;
         let keys = format!("partitions = 3\n{}", receiver.config(dir.path()));
         let cluster = block_in_place(|| Cluster::start_with(dir.path(), 3, &keys));
-        let (app, server) = (App::create(cluster.node(1), "rides"), cluster.node(2));
+        let app = App::create(cluster.node(1), "rides");
+        let server = cluster.node(2);
         receiver.hook(server, "events", "rides", &[]);
         receiver.hook(server, "check", "rides", &[]);
         let ria = app.client(server, "ria").await;
@@ -84,10 +86,13 @@ impl World {
 
     /// Sends the requests of the next rides once. Returns after some answers, while others are due.
     async fn begin_rides(&self, server: &Server) -> JoinSet<()> {
-        let (mut tasks, answers) = (JoinSet::new(), watch::Sender::new(0));
+        let mut tasks = JoinSet::new();
+        let answers = watch::Sender::new(0);
         for ride in self.rides..self.rides + RIDES {
-            let (address, trust, key, answers) =
-                (server.quic, server.address().trust, self.app.key.clone(), answers.clone());
+            let address = server.quic;
+            let trust = server.address().trust;
+            let key = self.app.key.clone();
+            let answers = answers.clone();
             tasks.spawn(async move {
                 let mut api = Api::connect(address, &trust).await.unwrap();
                 (api.token, api.idempotency_key) = (Some(key), Some(ride.to_string()));
@@ -119,7 +124,8 @@ impl World {
         for fault in faults {
             self.receiver.server.next(fault.clone());
         }
-        let (_interrupted, mut posts) = (self.begin_rides(self.cluster.node(node)).await, Vec::new());
+        let _interrupted = self.begin_rides(self.cluster.node(node)).await;
+        let mut posts = Vec::new();
         for (word, number) in ["hello", BANNED, "bye"].repeat(3).into_iter().zip(0..) {
             let text = format!("{word} {} {number}", self.rides);
             posts.push((self.lobby.post(&text).await.unwrap(), text));
@@ -139,7 +145,9 @@ impl World {
     }
 
     async fn compare_with_the_log(mut self) {
-        let (app, server, mut log) = (&self.app, self.cluster.node(3), BTreeMap::new());
+        let app = &self.app;
+        let server = self.cluster.node(3);
+        let mut log = BTreeMap::new();
         let reader = app.client(server, "ria").await;
         let (users, conversations) = tokio::join!(
             app.must(server, "GET users", Value::Null),
@@ -148,7 +156,8 @@ impl World {
         let conversations = conversations["conversations"].as_array().unwrap();
         assert_eq!([users["users"].as_array().unwrap().len(), conversations.len()], [self.rides + 1; 2]);
         for described in conversations {
-            let (key, chat) = (described["key"].as_str().unwrap().to_owned(), open(&reader, described).await);
+            let key = described["key"].as_str().unwrap().to_owned();
+            let chat = open(&reader, described).await;
             assert_eq!(texts(&chat).await, if key == "lobby" { self.allowed.clone() } else { vec![key.clone()] });
             let events = chat.events_after(Seq(0), 1_000).await.unwrap();
             let rows = events.iter().map(|one| {
@@ -191,10 +200,8 @@ async fn no_event_is_missed_during_many_kills_and_a_rolling_upgrade() {
         world.round(node, faults.next().unwrap(), Server::kill, Server::restart).await;
     }
     for node in 1..=3 {
-        let (drain, upgrade) = (
-            |node: &mut Server| assert!(node.terminate().success()),
-            |node: &mut Server| *node = node.begin_upgraded().listening(),
-        );
+        let drain = |node: &mut Server| assert!(node.terminate().success());
+        let upgrade = |node: &mut Server| *node = node.begin_upgraded().listening();
         world.round(node, faults.next().unwrap(), drain, upgrade).await;
     }
     world

@@ -30,7 +30,8 @@ impl Ride {
         let dir = tempfile::tempdir().unwrap();
         let server = Server::start(dir.path());
         let app = App::create(&server, "rides");
-        let (ria, dan) = (app.client(&server, "ria").await, app.client(&server, "dan").await);
+        let ria = app.client(&server, "ria").await;
+        let dan = app.client(&server, "dan").await;
         let members = json!({ "members": { "ria": "member", "dan": "member" } });
         let ria = open(&ria, &app.must(&server, "PUT conversations/r", members).await).await;
         Self { server, app, ria, dan, _dir: dir }
@@ -85,7 +86,8 @@ async fn an_idempotency_key_posts_once_for_each_author_and_with_any_key() {
     assert!(own.mine && own.automatic && own.content == Content::Text("hi".to_owned()), "{own:?}");
     until("only the others' messages are unread", async || ria.summary().unwrap().unread == 2).await;
 
-    let (poster, as_ria) = (App::with_scopes(server, "rides", "post"), json!({ "text": "hi", "as": "ria" }));
+    let poster = App::with_scopes(server, "rides", "post");
+    let as_ria = json!({ "text": "hi", "as": "ria" });
     for line in [POST, "PATCH conversations/r/messages/2"] {
         assert_eq!(poster.call(server, line, as_ria.clone()).await.0, 403);
     }
@@ -124,8 +126,8 @@ async fn edits_and_deletions_can_be_repeated_and_reach_devices_and_lists() {
     say(ria, "rude").await;
     app.must(server, POST, json!({ "text": "5", "data_type": "eta", "data": 5, "thread": 2, "mentions": ["dan"] }))
         .await;
-    let (patch, eta) =
-        ("PATCH conversations/r/messages/3", |n: u8| json!({ "text": "soon", "data_type": "eta", "data": n }));
+    let patch = "PATCH conversations/r/messages/3";
+    let eta = |n: u8| json!({ "text": "soon", "data_type": "eta", "data": n });
     assert_eq!(app.call_with(server, patch, "k", eta(4)).await.0, 204);
     for minutes in [3, 3, 2, 3] {
         assert_eq!(ride.status(patch, eta(minutes)).await, 204);
@@ -151,7 +153,8 @@ async fn edits_and_deletions_can_be_repeated_and_reach_devices_and_lists() {
 
     let direct = dan.open_conversation(dan.create_direct(ria.client().handle()).await.unwrap()).await.unwrap();
     say(&direct, "pay cash").await;
-    let (path, other) = (format!("conversations-by-id/{}", direct.id()), App::create(server, "other"));
+    let path = format!("conversations-by-id/{}", direct.id());
+    let other = App::create(server, "other");
     for line in [format!("GET {path}/messages"), format!("DELETE {path}/messages/2")] {
         assert_eq!(other.call(server, &line, Value::Null).await.0, 404);
     }
@@ -179,7 +182,8 @@ async fn data_keeps_its_digits_and_a_repeat_may_spell_it_differently() {
     let ride = Ride::start().await;
     let Ride { server, app, ria, .. } = &ride;
     let mut api = Api::connect(server.quic, &server.address().trust).await.unwrap();
-    let (released, own) = (format!("/v1/conversations/{}/messages", ria.id()), "/v1/app/conversations/r/messages");
+    let released = format!("/v1/conversations/{}/messages", ria.id());
+    let own = "/v1/app/conversations/r/messages";
     for (path, token) in [(released.as_str(), admin(server, &["token", "rides"])), (own, app.key.clone())] {
         (api.token, api.idempotency_key) = (Some(token), Some("k".to_owned()));
         for (data, status) in [(r#""\ud800""#, 400), (OTHER, 201), (STORED, 201), ("{}", 409)] {

@@ -143,7 +143,8 @@ async fn each_switch_refuses_its_own_requests_and_no_others() {
     let token = crate::bots::admin(&server, &["create", "helper"]);
     let bot: Value = serde_json::from_str(&admin(&server, &["account", "show", "helper", "--json"])).unwrap();
     let bot = AccountId(bot["account"].as_u64().unwrap());
-    let (mut peer, other) = (User::new(&server, &app, "peer").await, User::new(&server, &app, "other").await);
+    let mut peer = User::new(&server, &app, "peer").await;
+    let other = User::new(&server, &app, "other").await;
     admin(&server, &["set", "accounts.consent", "ask"]);
     for (nonce, switch) in (0..).zip(SWITCHES) {
         let mut own = User::new(&server, &app, switch).await;
@@ -154,8 +155,8 @@ async fn each_switch_refuses_its_own_requests_and_no_others() {
             .unwrap();
 
         admin(&server, &["set", &format!("policy.{switch}"), "false"]);
-        let (path, mention) =
-            (format!("/v1/conversations/{conversation}/messages"), json!({ "text": "hi", "mentions": [other.handle] }));
+        let path = format!("/v1/conversations/{conversation}/messages");
+        let mention = json!({ "text": "hi", "mentions": [other.handle] });
         let (status, _) = http3::call(&server, http::Method::POST, &path, &token, Some(&mention)).await;
         assert_eq!(status, 201, "{switch} does not restrict a bot");
         for (forbidding, request) in requests(conversation, [own.id, peer.id, other.id, bot]) {
@@ -193,7 +194,8 @@ async fn a_client_learns_the_policy_and_can_still_register_keys() {
 
 /// Returns the requests that name an account.
 fn look_ups(conversation: ConversationId, account: AccountId, handle: &str) -> Vec<Ask> {
-    let (get, reason) = (GetAccounts { accounts: refs(&[account]) }, ReportReason::Spam);
+    let get = GetAccounts { accounts: refs(&[account]) };
+    let reason = ReportReason::Spam;
     let members = vec![MemberChange { account, role: Role::Member }].into();
     vec![
         ask(Method::FindAccounts, &FindAccounts { handles: vec![HandleRef { handle: handle.to_owned() }].into() }),
@@ -218,7 +220,8 @@ async fn a_stranger_looks_like_an_account_that_does_not_exist() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::builder(dir.path()).variable("ROVE_POLICY_FIND_ACCOUNTS", "false").start();
     let app = App::create(&server, "rides");
-    let (mut ria, mut dov) = (User::new(&server, &app, "ria").await, User::new(&server, &app, "dov").await);
+    let mut ria = User::new(&server, &app, "ria").await;
+    let mut dov = User::new(&server, &app, "dov").await;
     let ride = app.must(&server, "PUT conversations/1", json!({ "members": { "ria": "member" } })).await;
     let ride: ConversationId = ride["id"].as_str().unwrap().parse().unwrap();
     let avatar: Value = serde_json::from_str(&dov.http("PUT /v1/account/avatar", JPEG).await.1).unwrap();
@@ -254,7 +257,8 @@ async fn only_users_of_the_same_back_end_get_the_ids_of_users() {
     let rides = App::create(&server, "rides");
     let meals = App::create(&server, "meals");
     let id = "Driver-3\u{2028}\u{202e}";
-    let (ria, dov) = (User::new(&server, &rides, "ria").await, User::new(&server, &rides, id).await);
+    let ria = User::new(&server, &rides, "ria").await;
+    let dov = User::new(&server, &rides, id).await;
     let cook = User::new(&server, &meals, "cook").await;
     let get = ask(Method::GetProfiles, &GetAccounts { accounts: refs(&[dov.id, cook.id]) });
     for (mut user, expected) in [(ria, [Some(id), None]), (cook, [None, Some("cook")])] {
@@ -278,8 +282,10 @@ async fn only_users_of_the_same_back_end_get_the_ids_of_users() {
 async fn the_conversations_of_users_belong_to_their_back_end() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::builder(dir.path()).variable("ROVE_POLICY_CROSS_BACKENDS", "true").start();
-    let (rides, meals) = (App::create(&server, "rides"), App::create(&server, "meals"));
-    let (mut ria, mut cook) = (User::new(&server, &rides, "ria").await, User::new(&server, &meals, "cook").await);
+    let rides = App::create(&server, "rides");
+    let meals = App::create(&server, "meals");
+    let mut ria = User::new(&server, &rides, "ria").await;
+    let mut cook = User::new(&server, &meals, "cook").await;
     let guest = rove_tests::sign_up(&server, "guest").await;
     guest.create_group("of nobody", &[]).await.unwrap();
     let with_ria = guest.create_group("with Ria", &[ria.id]).await.unwrap();

@@ -42,7 +42,8 @@ impl Receiver {
 
     /// Sets the hook `events` or `check` of a back end.
     pub(crate) fn hook(&self, server: &Server, kind: &str, backend: &str, flags: &[&str]) {
-        let (url, file) = (format!("{}/{kind}", self.server.url()), tempfile::NamedTempFile::new().unwrap());
+        let url = format!("{}/{kind}", self.server.url());
+        let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&file, format!("{}\n", self.secret())).unwrap();
         let command = [kind, backend, &url, "--secret-file", file.path().to_str().unwrap()];
         assert_eq!(admin(server, &[&command[..], flags].concat()), self.secret());

@@ -33,7 +33,8 @@ fn banned_data() -> CustomData {
 
 /// Tries each kind of content through the client library. One message stays.
 async fn try_as_app(chat: &Conversation) {
-    let (first, options) = (say(chat, "hello").await, PostOptions::default);
+    let first = say(chat, "hello").await;
+    let options = PostOptions::default;
     let file = |name| vec![Attachment::from_bytes(name, "content".to_owned()).as_file()];
     for post in [
         chat.post(&format!("a {BANNED}")).await,
@@ -50,7 +51,8 @@ async fn try_as_app(chat: &Conversation) {
 /// Tries the released route. Its repeats and a stranger need no answer. One message stays.
 async fn try_over_http(server: &Server, receiver: &Receiver, id: ConversationId, member: &Person) {
     let post = async |token: &str, text: &'static str| {
-        let (path, fields) = (format!("/v1/conversations/{id}/messages"), [("idempotency-key", text)]);
+        let path = format!("/v1/conversations/{id}/messages");
+        let fields = [("idempotency-key", text)];
         Http::new(server, token).call(Method::POST, &path, &fields, text.into()).await.status
     };
     let stranger = admin(server, &["create", "stranger"]);
@@ -66,7 +68,8 @@ async fn try_over_http(server: &Server, receiver: &Receiver, id: ConversationId,
 /// Tries a file that is refused and one that is allowed, and an unknown type. Two messages stay.
 async fn try_raw(server: &Server, receiver: &Receiver, id: ConversationId, [author, reader]: [&Person; 2]) {
     let mut session = author.connect(server).await;
-    let (http, [refused, allowed]) = (Http::new(server, &author.token), [100, 101].map(File::random));
+    let http = Http::new(server, &author.token);
+    let [refused, allowed] = [100, 101].map(File::random);
     http.upload(id, &refused).await;
     let mut post = files_post(&[refused.reference()]);
     post.extensions = post.extensions.with_data(Some(&banned_data()));
@@ -105,7 +108,8 @@ async fn search(client: &Client) -> String {
 }
 
 async fn export(client: &Client) -> String {
-    let (mut after, mut pages) = (None::<String>, Vec::new());
+    let mut after = None::<String>;
+    let mut pages = Vec::new();
     loop {
         let page = client.export(after.as_deref()).await.unwrap();
         pages.push(format!("{:?}", page.lines));
@@ -116,12 +120,14 @@ async fn export(client: &Client) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_refused_post_reaches_no_outlet_and_no_log() {
-    let (dir, receiver) = (tempfile::tempdir().unwrap(), Receiver::start().await);
+    let dir = tempfile::tempdir().unwrap();
+    let receiver = Receiver::start().await;
     let mut server = Server::start_with(
         dir.path(),
         &format!("notification_previews = true\nflush_s = 600\n{}", receiver.config(dir.path())),
     );
-    let (app, url) = (App::create(&server, "rides"), |path| format!("{}/{path}", receiver.server.url()));
+    let app = App::create(&server, "rides");
+    let url = |path| format!("{}/{path}", receiver.server.url());
     admin(&server, &["create", "ci"]);
     let secret = admin(&server, &["webhook", "ci", &url("bot")]);
     receiver.expect_secret(&secret);
@@ -130,15 +136,18 @@ async fn a_refused_post_reaches_no_outlet_and_no_log() {
     for kind in ["check", "events"] {
         admin(&server, &[kind, "rides", &url(kind), "--secret-file", file.to_str().unwrap()]);
     }
-    let (ria, dora) = (app.client(&server, "ria").await, sign_up(&server, "dora").await);
-    let (max, sleeper) = (Person::sign_up(&server, "max").await, Person::sign_up(&server, "sleeper").await);
+    let ria = app.client(&server, "ria").await;
+    let dora = sign_up(&server, "dora").await;
+    let max = Person::sign_up(&server, "max").await;
+    let sleeper = Person::sign_up(&server, "sleeper").await;
     let target = json!({ "service": "webhook", "url": url("push"), "secret": secret });
     sleeper.register(&server, &json!({ "target": target, "preview": true })).await;
     let bots: Value = serde_json::from_str(&admin(&server, &["list", "--json"])).unwrap();
     let members =
         [AccountId(bots["bots"][0]["account"].as_u64().unwrap()), dora.account(), sleeper.account(), max.account()];
     let id = ria.create_group("Ride", &members).await.unwrap();
-    let (chat, at_dora) = (ria.open_conversation(id).await.unwrap(), dora.open_conversation(id).await.unwrap());
+    let chat = ria.open_conversation(id).await.unwrap();
+    let at_dora = dora.open_conversation(id).await.unwrap();
     let options = || Options::new(StoreLocation::File(dir.path().join("dora.db")));
     Client::log_in(&server.address(), "dora", PASSWORD, options()).await.unwrap().close().await;
     let mut stream = Notifications::open(options(), None).await.unwrap();

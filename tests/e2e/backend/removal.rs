@@ -11,7 +11,8 @@ use crate::bots::admin;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_repeat_gets_its_first_response_whoever_was_removed_since() {
-    let (dir, receiver) = (tempfile::tempdir().unwrap(), Receiver::start().await);
+    let dir = tempfile::tempdir().unwrap();
+    let receiver = Receiver::start().await;
     let server = Server::start_with(dir.path(), &receiver.config(dir.path()));
     let app = App::create(&server, "rides");
     let must = async |line| app.must(&server, line, Value::Null).await;
@@ -30,7 +31,8 @@ async fn a_repeat_gets_its_first_response_whoever_was_removed_since() {
         answers
     };
     let first = send_all(&app).await;
-    let (id, seq) = (ride["id"].as_str().unwrap().parse().unwrap(), Seq(first[0].1["seq"].as_u64().unwrap()));
+    let id = ride["id"].as_str().unwrap().parse().unwrap();
+    let seq = Seq(first[0].1["seq"].as_u64().unwrap());
     Person { credentials, token }.connect(&server).await.edit(id, seq, "her own words").await;
     let messages = must("GET conversations/ride/messages").await;
     assert_eq!([0, 1].map(|at| messages["messages"][at]["from_backend"].as_bool()), [Some(false), Some(true)]);

@@ -27,7 +27,8 @@ impl Route {
 
 /// Returns a valid request about the first back end's objects for each route.
 async fn routes(server: &Server, conversation: &str, seq: &Value, file: &str) -> Vec<Route> {
-    let (document, mut routes) = (http3::get(server, "/openapi.json").await.1, Vec::new());
+    let document = http3::get(server, "/openapi.json").await.1;
+    let mut routes = Vec::new();
     for (path, methods) in document["paths"].as_object().unwrap() {
         let Some(path) = path.strip_prefix("/v1/app/") else { continue };
         let id = if path.starts_with("conversations-by-id") { conversation } else { "ria" };
@@ -87,7 +88,8 @@ async fn every_route_needs_its_scope_a_valid_key_and_its_own_objects() {
 
     let revoked = App::create(&server, "rides").key;
     admin(&server, &["key", "revoke", "rides", &revoked]);
-    let (token, login) = (admin(&server, &["token", "rides"]), rides.token(&server, "ria").await);
+    let token = admin(&server, &["token", "rides"]);
+    let login = rides.token(&server, "ria").await;
     for key in [revoked, format!("rove_key_{token}"), token, login, String::new()] {
         for route in &routes {
             assert_eq!(route.call(&App { key: key.clone() }, &server).await.0, 401, "{} with {key}", route.line);

@@ -46,16 +46,19 @@ async fn signals_reach_only_the_members_at_any_node() {
     let cluster =
         Cluster::start_after(dir.path(), 3, "", |home| edit(home, |text| text + "\n[policy]\nsignals = true\n"));
     cluster.raised().await;
-    let (server, app) = (cluster.node(1), App::create(cluster.node(1), "rides"));
+    let server = cluster.node(1);
+    let app = App::create(cluster.node(1), "rides");
     let connect = async |node, id| {
         let credentials = logged_in_with(server, &app.token(server, id).await).await.0;
         (Raw::welcomed(cluster.node(node), &credentials).await, credentials.account)
     };
-    let (((dov, _control), sender), ((ria, _second_control), _)) = (connect(1, "dov").await, connect(2, "ria").await);
+    let ((dov, _control), sender) = connect(1, "dov").await;
+    let ((ria, _second_control), _) = connect(2, "ria").await;
     let put = async |key: &str, body: Value| app.must(server, &format!("PUT conversations/{key}"), body).await;
     let open = json!({ "members": { "dov": "member", "ria": "member" }, "rights": { "post": "member" } });
     let create = async |key| put(key, open.clone()).await["id"].as_str().unwrap().parse::<ConversationId>().unwrap();
-    let (ride, other) = (create("ride").await, create("other").await);
+    let ride = create("ride").await;
+    let other = create("other").await;
     let before = put("ride", json!({})).await;
     let first = pass(&dov, &ria, ride, "position").await.remove(0);
     assert_eq!((first.account, first.json.as_str()), (sender, "[52.5,13.4]"));

@@ -11,7 +11,8 @@ const POLICY: &str = "policy = { create_conversations = false, edit_profile = fa
     delete_account = false, block_bots = false, signals = true }\n";
 
 async fn device(server: &Server, app: &App, id: &str) -> Rove {
-    let (rove, file) = (Rove::at(server.dir().join(id)), server.dir().join("user-token"));
+    let rove = Rove::at(server.dir().join(id));
+    let file = server.dir().join("user-token");
     std::fs::write(&file, app.token(server, id).await).unwrap();
     rove.prints(&format!("log-in --id-token-file {} --server {}", file.display(), server.address()));
     rove
@@ -33,7 +34,8 @@ async fn the_terminal_has_data_and_signals_and_explains_the_policy() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start_with(dir.path(), POLICY);
     let app = App::create(&server, "rides");
-    let (ria, dan) = (device(&server, &app, "ria").await, device(&server, &app, "dan").await);
+    let ria = device(&server, &app, "ria").await;
+    let dan = device(&server, &app, "dan").await;
     let ride = json!({ "title": "Ride", "members": { "ria": "member", "dan": "admin" } });
     app.must(&server, "PUT conversations/81", ride).await;
     let card = json!({ "text": "Booked", "data_type": "fare", "data": { "cents": 950 } });

@@ -39,7 +39,8 @@ async fn any_text_is_an_id_and_parallel_repeats_leave_one_user() {
         let (status, answer) = app.call(&server, &line, body).await;
         assert!(status == 400 && answer["error"]["message"].as_str().unwrap().contains(field), "{line}: {answer}");
     }
-    let (mut listed, mut next) = (Vec::new(), json!(""));
+    let mut listed = Vec::new();
+    let mut next = json!("");
     while let Some(after) = next.as_str() {
         let page = app.must(&server, &format!("GET users?limit=5&after={}", escaped(after)), Value::Null).await;
         listed.extend(page["users"].as_array().unwrap().iter().map(|user| user["id"].clone()));

@@ -76,9 +76,11 @@ impl Bucket {
 
 /// Serves a bucket until the tasks are dropped. Also returns the flag with its address.
 async fn start() -> (Arc<Mutex<Bucket>>, String, JoinSet<()>) {
-    let (listener, bucket) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), Arc::new(Mutex::new(Bucket::default())));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let bucket = Arc::new(Mutex::new(Bucket::default()));
     let endpoint = format!("--option=endpoint=http://{}", listener.local_addr().unwrap());
-    let (mut store, served) = (JoinSet::new(), bucket.clone());
+    let mut store = JoinSet::new();
+    let served = bucket.clone();
     store.spawn(async move {
         let mut connections = JoinSet::new();
         while let Ok((mut stream, _)) = listener.accept().await {
@@ -131,7 +133,8 @@ async fn backups_outlast_a_failing_bucket_and_a_restore_continues() {
     let (bucket, endpoint, _store) = start().await;
     let bucket = || bucket.lock().unwrap();
     let mut world = BackedUp::start().await;
-    let (dir, mut histories) = (world.dir.path(), Vec::new());
+    let dir = world.dir.path();
+    let mut histories = Vec::new();
     for number in 2..14 {
         histories.push(History::write(&world.server, &world.alice, number, FILE).await);
     }

@@ -14,8 +14,10 @@ fn back_up(world: &BackedUp, flags: &[&str]) -> Value {
 async fn a_backup_of_changes_restores_a_deletion_and_new_messages() {
     let mut world = BackedUp::start().await;
     let mut session = world.alice.connect(&world.server).await;
-    let (busy, quiet) = (session.group(2, "Busy", &[]).await, session.group(3, "Quiet", &[]).await);
-    let (text, mut last) = ("long ".repeat(800), Seq(0));
+    let busy = session.group(2, "Busy", &[]).await;
+    let quiet = session.group(3, "Quiet", &[]).await;
+    let text = "long ".repeat(800);
+    let mut last = Seq(0);
     for _ in 0..20 {
         last = session.say(quiet, &text, &[]).await;
     }

@@ -59,8 +59,10 @@ fn status(home: &Path) -> Value {
 /// Adds a node to the restored one in `dir/new-1`, with `pki` and `cluster add`. The node
 /// takes the addresses of node `place` of the dead cluster.
 async fn add_node(old: &Cluster, dir: &Path, (node, place): (u64, u64)) -> Server {
-    let (name, number) = (format!("new-{node}"), node.to_string());
-    let (first, home) = (dir.join("new-1"), dir.join(&name));
+    let name = format!("new-{node}");
+    let number = node.to_string();
+    let first = dir.join("new-1");
+    let home = dir.join(&name);
     run(dir, &["pki", "node", "--ca", "new-1/ca", "--node", &number, "--out", &name]).succeeded();
     for file in ["rove.toml", "cert.pem", "key.pem"] {
         std::fs::copy(first.join(file), home.join(file)).unwrap();
@@ -81,8 +83,10 @@ async fn add_node(old: &Cluster, dir: &Path, (node, place): (u64, u64)) -> Serve
 
 /// Like [`add_node`], with the steps that `restore` prints.
 fn invite_node(old: &Cluster, dir: &Path, (node, place): (u64, u64)) -> Server {
-    let (name, token) = (format!("new-{node}"), at(&dir.join("new-1"), &["cluster", "invite"]).succeeded().out);
-    let (clients, peers) = (old.node(place).quic.to_string(), old.peer_address(place));
+    let name = format!("new-{node}");
+    let token = at(&dir.join("new-1"), &["cluster", "invite"]).succeeded().out;
+    let clients = old.node(place).quic.to_string();
+    let peers = old.peer_address(place);
     run(dir, &["join", &token, "--dir", &name, "--listen", &clients, "--cluster-listen", &peers]).succeeded();
     block_in_place(|| old.start_in(dir.join(name)).listening())
 }
@@ -91,13 +95,15 @@ fn invite_node(old: &Cluster, dir: &Path, (node, place): (u64, u64)) -> Server {
 /// `variables` give the commands access to `url`; the nodes do not have them.
 async fn survive_the_loss_of_all_disks(dir: &Path, url: &str, variables: &[(&str, &str)]) {
     let mut cluster = block_in_place(|| Cluster::start(&dir.join("old")));
-    let (first, home) = (cluster.node(1), cluster.node(2).dir().to_owned());
+    let first = cluster.node(1);
+    let home = cluster.node(2).dir().to_owned();
     let alice = Person::sign_up(first, "alice").await;
     let mut histories = vec![History::write(first, &alice, 1, LARGE).await];
     run_with(&home, &["backup", "init", url, "--config", "rove.toml"], variables).succeeded();
     std::fs::copy(home.join("backup.key"), dir.join("backup.key")).unwrap();
 
-    let (rounds, is_done) = (RefCell::new(Vec::new()), Cell::new(false));
+    let rounds = RefCell::new(Vec::new());
+    let is_done = Cell::new(false);
     let load = async {
         for number in (0..).take_while(|_| !is_done.get()) {
             let round = round(first, &alice, number).await;
@@ -207,7 +213,8 @@ async fn restore_files_of_a_bucket(s3: &S3, dir: &Path) {
     at(&home, &["backup", "run", "--alone"]).succeeded();
     for (new, flags) in [("without", &[][..]), ("with", &["--take-bucket"])] {
         run(dir, &[&["restore", "backups", "--key", "single/backup.key", "--dir", new], flags].concat()).succeeded();
-        let (new, takes) = (dir.join(new), !flags.is_empty());
+        let new = dir.join(new);
+        let takes = !flags.is_empty();
         assert_eq!(std::fs::read_to_string(new.join("rove.toml")).unwrap().contains("s3://files"), takes);
         assert_eq!(tree(&new.join("data/media")).len(), usize::from(!takes));
         history.check(&serve(&new), &alice).await;

@@ -134,7 +134,8 @@ async fn a_device_outvotes_the_wrong_clocks_of_all_nodes() {
     assert!(cluster.join(&cluster.invite(1, &["1"])[0], 2).output().unwrap().status.success());
     let starting = cluster.start_in(cluster.home(2));
     block_in_place(|| cluster.joined(starting));
-    let (home, alice) = (&cluster.home(1), Person::sign_up(cluster.node(1), "alice").await);
+    let home = &cluster.home(1);
+    let alice = Person::sign_up(cluster.node(1), "alice").await;
     at(home, &["cluster", "wait", "--nodes", "2"]).succeeded();
     let group = alice.connect(cluster.node(1)).await.group(1, "", &[]).await;
     cluster.kill_all();
@@ -146,7 +147,8 @@ async fn a_device_outvotes_the_wrong_clocks_of_all_nodes() {
         cluster.wait_for_node(node, starting);
     }
     at(home, &["cluster", "wait"]).succeeded();
-    let (raw, mut hello) = (Raw::connect(cluster.node(1)).await, Vec::new());
+    let raw = Raw::connect(cluster.node(1)).await;
+    let mut hello = Vec::new();
     alice.credentials.hello().put_frame_with(DeviceTimes::new(now_ms().cast_unsigned(), 0), &mut hello);
     raw.stream(StreamType::Control, &hello).await.next().await.unwrap();
     until("the doubt of both nodes", async || at(home, &["cluster", "status"]).out.matches("disagree").count() == 2)
@@ -165,7 +167,8 @@ fn start_ahead(home: &std::path::Path) -> Server {
 async fn a_node_that_joins_with_a_wrong_clock_takes_the_time_of_the_cluster() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = block_in_place(|| Cluster::found(dir.path(), "partitions = 1\n", ""));
-    let (home, alice) = (&cluster.home(1), Person::sign_up(cluster.node(1), "alice").await);
+    let home = &cluster.home(1);
+    let alice = Person::sign_up(cluster.node(1), "alice").await;
     assert!(cluster.join(&cluster.invite(1, &["1"])[0], 2).output().unwrap().status.success());
     let _second = start_ahead(&cluster.home(2));
     warns(home, "other nodes disagree").await;
@@ -212,7 +215,9 @@ async fn backups_have_the_time_of_the_cluster() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_empty_data_directory_founds_no_server_and_gets_no_backups() {
     let mut world = BackedUp::start().await;
-    let (home, data, disk) = (&world.home.clone(), world.home.join("data"), world.home.join("disk"));
+    let home = &world.home.clone();
+    let data = world.home.join("data");
+    let disk = world.home.join("disk");
     world.server.kill();
     fs::rename(&data, &disk).unwrap();
     assert_eq!(block_in_place(|| world.server.begin().ended()).code(), Some(1));
@@ -248,7 +253,8 @@ async fn nodes_that_all_lack_their_disks_found_no_second_cluster() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_copy_of_the_machine_writes_no_backups() {
     let mut world = BackedUp::start().await;
-    let (home, clone) = (&world.home.clone(), &world.dir.path().join("clone"));
+    let home = &world.home.clone();
+    let clone = &world.dir.path().join("clone");
     assert!(block_in_place(|| world.server.terminate()).success());
     copy(home, clone);
     block_in_place(|| world.server.restart());
@@ -264,7 +270,9 @@ async fn a_copy_of_the_machine_writes_no_backups() {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_object_is_deleted_while_manifests_are_away() {
     let world = BackedUp::start().await;
-    let (home, manifests, away) = (&world.home, world.backups.join("backups"), world.dir.path().join("away"));
+    let home = &world.home;
+    let manifests = world.backups.join("backups");
+    let away = world.dir.path().join("away");
     History::write(&world.server, &world.alice, 2, 10).await;
     fs::rename(&manifests, &away).unwrap();
     for _ in 0..2 {

@@ -16,7 +16,8 @@ const KILL: &str = "ROVE_KILL_BACKUP_AT";
 #[tokio::test(flavor = "multi_thread")]
 async fn a_kill_at_any_step_of_backup_or_pruning_harms_no_backup() {
     let mut world = BackedUp::start().await;
-    let (home, first) = (&world.home.clone(), world.dir.path().join("first"));
+    let home = &world.home.clone();
+    let first = world.dir.path().join("first");
     let later = History::write(&world.server, &world.alice, 2, 1_000).await;
     let intact = || at(home, &["backup", "verify", "--read", "--json"]).json()["intact"].clone();
     world.server.kill();
@@ -58,7 +59,8 @@ async fn a_kill_at_any_step_of_backup_or_pruning_harms_no_backup() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restore_that_is_killed_at_any_step_can_be_repeated() {
     let world = BackedUp::start().await;
-    let (before, new) = (tree(&world.backups), world.dir.path().join("new"));
+    let before = tree(&world.backups);
+    let new = world.dir.path().join("new");
     for step in 1.. {
         let ran = world.restore("new", &[], &[(KILL, &step.to_string())]);
         if ran.code.is_some() {
@@ -190,7 +192,8 @@ async fn a_full_disk_is_named_and_changes_nothing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn expired_backups_leave_a_disk_without_a_free_byte() {
     let world = BackedUp::start().await;
-    let (home, small) = (&world.home, world.dir.path().join("small"));
+    let home = &world.home;
+    let small = world.dir.path().join("small");
     let Some(_mounted) = Mounted::at(&small, "size=1m") else {
         return skipped("expired_backups_leave_a_disk_without_a_free_byte", "it may not mount a file system");
     };

@@ -38,7 +38,8 @@ async fn a_cluster_is_restored_from_copies_of_two_nodes() {
     let (alice, bob) = tokio::join!(sign_up(cluster.node(1), "alice"), sign_up(cluster.node(2), "bob"));
     let id = within_patience("a conversation", alice.create_direct("bob")).await.unwrap();
     let (at_alice, at_bob) = tokio::join!(alice.open_conversation(id), bob.open_conversation(id));
-    let (at_alice, at_bob) = (at_alice.unwrap(), at_bob.unwrap());
+    let at_alice = at_alice.unwrap();
+    let at_bob = at_bob.unwrap();
     say(&at_alice, "before").await;
 
     let data = |node: u64| dir.path().join(format!("node-{node}/data"));

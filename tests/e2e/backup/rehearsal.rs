@@ -28,8 +28,10 @@ async fn tell_the_bot(alice: &Client, text: &str) -> Vec<String> {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_rehearsal_of_the_manual_touches_nothing_of_production() {
     let dir = tempfile::tempdir().unwrap();
-    let (dir, hook) = (dir.path(), Webhook::start(Http::Any).await);
-    let (home, trial) = (dir.join("node"), dir.join("trial"));
+    let dir = dir.path();
+    let hook = Webhook::start(Http::Any).await;
+    let home = dir.join("node");
+    let trial = dir.join("trial");
     let server = block_in_place(|| Server::start_with(&home, &config(dir, "", &[hook.section(dir)])));
     at(&home, &["admin", "bot", "create", "ci"]).succeeded();
     hook.expect_secret(at(&home, &["admin", "bot", "webhook", "ci", &hook.url()]).succeeded().out.trim());
@@ -45,7 +47,8 @@ async fn the_rehearsal_of_the_manual_touches_nothing_of_production() {
     let address: ServerAddress =
         from_manual(dir, "backup", "--rehearsal", &paths).succeeded().out.trim().parse().unwrap();
     // The shell of the operator may have the variables of production.
-    let (data, port) = (home.join("data").display().to_string(), server.quic.to_string());
+    let data = home.join("data").display().to_string();
+    let port = server.quic.to_string();
     let copy = block_in_place(|| {
         Server::builder(&trial)
             .in_environment()
@@ -107,7 +110,8 @@ async fn rove_6_2_12_old_nodes_take_no_post_after_a_restore() {
     new.kill();
     let post = chat.post("three").await.unwrap();
     until("a refusal", async || metric(old.node(2), "rove_devices_refused_outdated_total").await > 0).await;
-    let (raw, mut hello) = (Raw::connect(old.node(2)).await, Vec::new());
+    let raw = Raw::connect(old.node(2)).await;
+    let mut hello = Vec::new();
     carol.credentials.hello().put_frame_with(DeviceTimes::new(0, 1), &mut hello);
     let _control = raw.stream(StreamType::Control, &hello).await;
     assert_eq!(raw.close_code().await, ErrorCode::Unavailable);

@@ -12,7 +12,8 @@ use super::world::{BackedUp, History, at, intact, is_healthy, run, run_with, ser
 #[tokio::test(flavor = "multi_thread")]
 async fn a_deleted_file_leaves_the_backups_when_they_expire() {
     let mut world = BackedUp::start().await;
-    let (home, backups) = (&world.home.clone(), &world.backups.clone());
+    let home = &world.home.clone();
+    let backups = &world.backups.clone();
     let doomed = History::write(&world.server, &world.alice, 2, 300_000).await;
     let first = at(home, &["backup", "run", "--json"]).json();
     let second = at(home, &["backup", "run", "--json"]).json();
@@ -22,7 +23,8 @@ async fn a_deleted_file_leaves_the_backups_when_they_expire() {
     // A restarted node finds its newest backup.
     world.server.kill();
     tokio::task::block_in_place(|| world.server.restart());
-    let (server, began_s) = (&world.server, second["time_ms"].as_u64().unwrap() / 1_000);
+    let server = &world.server;
+    let began_s = second["time_ms"].as_u64().unwrap() / 1_000;
     until("the metric", async || metric(server, "rove_backup_last_success").await == began_s).await;
     assert_eq!(metric(server, "rove_backup_interval_seconds").await, 3_600);
     let status = at(home, &["cluster", "status"]).succeeded().out;
@@ -68,7 +70,8 @@ async fn the_policy_outlives_a_restore_and_a_missing_line() {
     at(&world.home, &["backup", "run"]).succeeded();
     world.server.kill();
     let printed = world.restore("new", &[], &[]).succeeded().error;
-    let (new, init) = (world.dir.path().join("new"), printed.lines().last().unwrap().split_whitespace().skip(1));
+    let new = world.dir.path().join("new");
+    let init = printed.lines().last().unwrap().split_whitespace().skip(1);
     let _server = serve(&new);
     // The disk of the backups is away at first.
     let away = world.dir.path().join("away");
@@ -156,7 +159,9 @@ async fn a_directory_that_hangs_is_reported_and_does_not_hold_the_node() {
 #[tokio::test(flavor = "multi_thread")]
 async fn commands_obey_the_variables_that_the_node_obeys() {
     let dir = tempfile::tempdir().unwrap();
-    let (home, key, disk) = (dir.path().join("node"), dir.path().join("secret.key"), dir.path().join("disk"));
+    let home = dir.path().join("node");
+    let key = dir.path().join("secret.key");
+    let disk = dir.path().join("disk");
     std::fs::write(&key, "A".repeat(43)).unwrap();
     let variables = [("ROVE_BACKUP_KEY_FILE", key.to_str().unwrap())];
     let _server = block_in_place(|| Server::builder(&home).keys("partitions = 1\n").variables(&variables).start());

@@ -125,7 +125,8 @@ pub(crate) fn tree(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 /// Returns the events of a conversation from its beginning to `last`.
 pub(crate) async fn events(server: &Server, device: &Credentials, id: ConversationId, last: Seq) -> Vec<Event> {
     let (raw, _control) = Raw::welcomed(server, device).await;
-    let (mut stream, mut events) = (raw.open(id, WriterId([9; 16])).await, Vec::<Event>::new());
+    let mut stream = raw.open(id, WriterId([9; 16])).await;
+    let mut events = Vec::<Event>::new();
     while events.last().is_none_or(|event| event.seq < last) {
         if let ConversationDown::Event(event) = stream.next_of_conversation().await {
             events.push(event);
@@ -145,7 +146,8 @@ impl History {
     /// Creates a group with a message, a deleted one and a file. `number` distinguishes the groups.
     pub(crate) async fn write(server: &Server, author: &Person, number: u16, file_size: usize) -> Self {
         let mut session = author.connect(server).await;
-        let (group, http) = (session.group(number, "History", &[]).await, Http::new(server, &author.token));
+        let group = session.group(number, "History", &[]).await;
+        let http = Http::new(server, &author.token);
         assert_eq!(http.progress(group, &File::random(1)).await.status, 404);
         session.say(group, "kept", &[]).await;
         let deleted = session.say(group, "deleted", &[]).await;
@@ -192,7 +194,8 @@ pub(crate) struct BackedUp {
 impl BackedUp {
     pub(crate) async fn start() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let (home, backups) = (dir.path().join("node"), dir.path().join("backups"));
+        let home = dir.path().join("node");
+        let backups = dir.path().join("backups");
         let server = block_in_place(|| Server::start_with(&home, "partitions = 2\n"));
         let alice = Person::sign_up(&server, "alice").await;
         let history = History::write(&server, &alice, 1, 1_000).await;

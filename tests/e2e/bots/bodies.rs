@@ -6,10 +6,11 @@ use super::*;
 async fn rove_7_14_4_a_form_is_decoded_or_refused() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
-    let (bot, alice) = (Bot::create(&server, "ci"), sign_up(&server, "alice").await);
+    let bot = Bot::create(&server, "ci");
+    let alice = sign_up(&server, "alice").await;
     let id = alice.create_group("Builds", &[bot.account]).await.unwrap();
-    let (url, token) =
-        (format!("https://{}{}", server.https, path(id)), format!("Authorization: Bearer {}", bot.token));
+    let url = format!("https://{}{}", server.https, path(id));
+    let token = format!("Authorization: Bearer {}", bot.token);
     let post = async |body: &[&str]| curl(&[&[url.as_str(), "-H", &token], body].concat()).await;
     let posted = async |body: &[&str]| {
         let (status, answer) = post(body).await;

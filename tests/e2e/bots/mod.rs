@@ -51,7 +51,8 @@ impl Bot {
 
     /// Posts plain text, and repeats the request until the node knows the outcome.
     async fn curl(&self, server: &Server, id: ConversationId, key: &str, text: &str) -> (u16, Value) {
-        let (token, key) = (format!("Authorization: Bearer {}", self.token), format!("Idempotency-Key: {key}"));
+        let token = format!("Authorization: Bearer {}", self.token);
+        let key = format!("Idempotency-Key: {key}");
         let url = format!("https://{}{}", server.https, path(id));
         let arguments = [url.as_str(), "-H", &token, "-H", &key, "--data-raw", text];
         answered("the outcome of a post", async || {

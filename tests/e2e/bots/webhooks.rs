@@ -34,7 +34,8 @@ async fn rove_7_14_3_a_bot_gets_only_the_messages_that_address_it() {
     let dir = tempfile::tempdir().unwrap();
     let hook = Webhook::start(Http::Any).await;
     let server = Server::start_with(dir.path(), &config(dir.path(), "", &[hook.section(dir.path())]));
-    let (bot, other) = (with_webhook(&server, &hook), Bot::create(&server, "other"));
+    let bot = with_webhook(&server, &hook);
+    let other = Bot::create(&server, "other");
     let alice = Person::sign_up(&server, "alice").await;
     let mut session = alice.connect(&server).await;
     let without = session.group(1, "", &[other.account]).await;

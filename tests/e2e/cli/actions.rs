@@ -97,7 +97,8 @@ async fn a_quiet_reply_of_a_script_mentions_nobody() {
 async fn a_script_replies_edits_reacts_and_deletes() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
-    let (alice, bob) = (Rove::sign_up(&server, dir.path(), "alice"), sign_up(&server, "bob").await);
+    let alice = Rove::sign_up(&server, dir.path(), "alice");
+    let bob = sign_up(&server, "bob").await;
     let chat = bob.open_conversation(bob.create_direct("alice").await.unwrap()).await.unwrap();
     let question = say(&chat, "lunch?").await;
 
@@ -134,7 +135,8 @@ async fn a_script_manages_the_members_of_a_group() {
 async fn rove_6_8_8_a_forwarded_text_is_marked_and_mentions_nobody() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
-    let (alice, bob) = (Rove::sign_up(&server, dir.path(), "alice"), sign_up(&server, "bob").await);
+    let alice = Rove::sign_up(&server, dir.path(), "alice");
+    let bob = sign_up(&server, "bob").await;
     let chat = bob.open_conversation(bob.create_direct("alice").await.unwrap()).await.unwrap();
     alice.prints("new-group Notes");
     let note = alice.posts("send #Notes --format ask");
@@ -155,7 +157,8 @@ async fn history_and_list_make_sense_after_edits_and_a_departure() {
     let server = Server::start(dir.path());
     let [alice, bob] = ["alice", "bob"].map(|handle| Rove::sign_up(&server, dir.path(), handle));
     alice.prints("new-group Lunch bob");
-    let (own, seq) = (bob.posts("send #Lunch bye"), alice.posts("send #Lunch first"));
+    let own = bob.posts("send #Lunch bye");
+    let seq = alice.posts("send #Lunch first");
     alice.prints("settings #Lunch --may-post admin");
     bob.fails(&format!("react #Lunch {seq} words"), 5, "emoji");
     alice.prints("members #Lunch remove bob");

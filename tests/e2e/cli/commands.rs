@@ -150,7 +150,8 @@ async fn a_withdrawal_of_an_app_removes_no_member() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::builder(dir.path()).variable("ROVE_ACCOUNTS_CONSENT", "ask").start();
     let nila = Box::pin(sign_up(&server, "nila")).await;
-    let (otto, tova) = (Box::pin(sign_up(&server, "otto")).await, Box::pin(sign_up(&server, "tova")).await);
+    let otto = Box::pin(sign_up(&server, "otto")).await;
+    let tova = Box::pin(sign_up(&server, "tova")).await;
     let id = nila.create_group("Board", &[otto.account(), tova.account()]).await.unwrap();
     let group = nila.open_conversation(id).await.unwrap();
     otto.accept(id).await.unwrap();

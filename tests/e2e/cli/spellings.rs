@@ -49,8 +49,10 @@ fn a_node_starts_after_an_editor_of_windows_has_saved_its_files() {
 
 #[test]
 fn the_terminal_gives_the_result_of_the_clean_input() {
-    let (dir, home) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let (server, home) = (Server::start(dir.path()), home.path());
+    let dir = tempfile::tempdir().unwrap();
+    let home = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let home = home.path();
     let place = server.address().to_string().replace("rove://", "");
     let sign_up = format!("--profile=~/a|sign-up|@ines |--server|{place} |--password-stdin");
     assert!(prints(home, &sign_up, "Ko\u{308}lner Hafen".as_bytes()).contains(" as ines "));

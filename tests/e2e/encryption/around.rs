@@ -69,7 +69,8 @@ async fn rove_6_11_8_a_report_has_the_reporters_copy_as_unproven() {
     assert_eq!(messages.iter().map(brief).collect::<Vec<_>>(), expected);
     let list = admin(&world.server, &["report", "list"]);
     assert!(list.contains("alice: \"in the open\"") && list.contains("an encrypted message): \"an insult\""), "{list}");
-    let (number, folder) = (list.split(' ').next().unwrap(), tempfile::tempdir().unwrap());
+    let number = list.split(' ').next().unwrap();
+    let folder = tempfile::tempdir().unwrap();
     admin(&world.server, &["report", "save", number, folder.path().to_str().unwrap()]);
     let saved = folder.path().join(messages[2]["files"][0]["sha256"].as_str().unwrap());
     assert_eq!(std::fs::read_to_string(saved).unwrap(), "pay up");
@@ -90,7 +91,8 @@ async fn a_report_of_an_encrypted_message_has_its_last_edit() {
     let world = World::start();
     let (alice, bob) = tokio::join!(world.keyed("alice"), world.keyed("bob"));
     let (at_alice, at_bob) = encrypted_direct(&alice, &bob).await;
-    let (named, other) = (say(&at_alice, "hello").await, say(&at_alice, "private").await);
+    let named = say(&at_alice, "hello").await;
+    let other = say(&at_alice, "private").await;
     for (seq, text) in [(named, "an insult"), (other, "still private")] {
         wait_for_events(&at_bob, posted(at_alice.edit(seq, text).await).await).await;
     }
@@ -104,7 +106,8 @@ async fn copies_beyond_one_frame_reach_the_operators_in_several_reports() {
     let world = World::start();
     let (alice, bob) = tokio::join!(world.keyed("alice"), world.keyed("bob"));
     let (at_alice, at_bob) = encrypted_direct(&alice, &bob).await;
-    let (texts, mut seqs) = (["a", "b", "c", "d", "e"].map(|letter| letter.repeat(14_000)), Vec::new());
+    let texts = ["a", "b", "c", "d", "e"].map(|letter| letter.repeat(14_000));
+    let mut seqs = Vec::new();
     for text in &texts {
         seqs.push(say(&at_alice, text).await);
     }
@@ -194,7 +197,8 @@ async fn rove_12_2_2_a_search_in_an_encrypted_chat_stays_on_the_device() {
 
 /// Returns the events of an export.
 async fn exported(client: &Client) -> Vec<Value> {
-    let (mut lines, mut after) = (Vec::<Value>::new(), None);
+    let mut lines = Vec::<Value>::new();
+    let mut after = None;
     loop {
         let page = within_patience("a page", client.export(after.as_deref())).await.unwrap();
         lines.extend(page.lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()));

@@ -26,7 +26,9 @@ fn stolen_rows(store: &Path) -> Vec<u8> {
     let store = rusqlite::Connection::open(store).unwrap();
     let query = "SELECT name, sealed, secret FROM keys JOIN key_secrets USING (slot) WHERE name IS NOT NULL";
     let unseal = |row: &rusqlite::Row<'_>| {
-        let (name, mut sealed, secret): (Vec<u8>, Vec<u8>, Vec<u8>) = (row.get(0)?, row.get(1)?, row.get(2)?);
+        let name: Vec<u8> = row.get(0)?;
+        let mut sealed: Vec<u8> = row.get(1)?;
+        let secret: Vec<u8> = row.get(2)?;
         let key = LessSafeKey::new(UnboundKey::new(&CHACHA20_POLY1305, &secret).unwrap());
         Ok(key.open_in_place(Nonce::assume_unique_for_key([0; 12]), Aad::from(name), &mut sealed).unwrap().to_vec())
     };
@@ -50,8 +52,11 @@ pub(crate) fn assert_has_vault_key(code: &str, store: &Path) {
 
 /// Checks that a store knows the vault of a history code, but cannot open it.
 pub(crate) fn assert_no_secret_of(code: &str, store: &Path) {
-    let (mls, key, Code(code)) = (OpenMls::new(), key_of(code), Code::parse(code).unwrap());
-    let (dir, rows) = (store.parent().unwrap(), stolen_rows(store));
+    let mls = OpenMls::new();
+    let key = key_of(code);
+    let Code(code) = Code::parse(code).unwrap();
+    let dir = store.parent().unwrap();
+    let rows = stolen_rows(store);
     let has = |wanted: &[u8]| rows.windows(wanted.len()).any(|at| at == wanted) || has_bytes(dir, wanted);
     assert!(has(&key.id), "the search finds the row");
     for secret in [&code[..], &mls.derive(&code, b"rove/1 vault key").unwrap().0, &key.seed(&mls).unwrap().0] {
@@ -90,7 +95,8 @@ async fn code_for_old_app(world: &World, alice: Client) -> (Client, String) {
 
 /// Closes a client, and returns a session of its device.
 async fn take_session(world: &World, client: Client, name: &str) -> Session {
-    let (account, device) = (client.account(), client.device());
+    let account = client.account();
+    let device = client.device();
     client.close().await;
     let secret = crate::store::account(&world.path(name)).secret;
     let credentials = Credentials { account, device, secret };
@@ -127,7 +133,8 @@ impl Taker {
     }
 
     async fn envelope(&mut self) -> Envelope {
-        let (sealed, mls) = (self.sealed().await, OpenMls::new());
+        let sealed = self.sealed().await;
+        let mls = OpenMls::new();
         Envelope::open(&mls, &self.key.envelope(&mls).unwrap(), self.account, &sealed).unwrap()
     }
 
@@ -142,7 +149,8 @@ impl Taker {
 
     /// Offers the key of `seed`, in an envelope of `code`.
     async fn offer(&mut self, seed: Secret, code: &str) {
-        let (mls, key) = (OpenMls::new(), self.key);
+        let mls = OpenMls::new();
+        let key = self.key;
         let offer = Envelope::Offer(mls.hpke_key(&seed).unwrap());
         let sealed = offer.seal(&mls, &key_of(code).envelope(&mls).unwrap(), self.account, [seed.0[0]; 12]).unwrap();
         self.ask(Method::PutArchive, PutArchive::new(false, key.offer(), 0, sealed.clone())).await;
@@ -165,7 +173,9 @@ impl Taker {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rove_13_4_2_a_used_link_code_opens_no_kept_vault() {
-    let (world, mls, seed) = (World::start(), OpenMls::new(), Secret([1; 32]));
+    let world = World::start();
+    let mls = OpenMls::new();
+    let seed = Secret([1; 32]);
     let alice = world.keyed("alice").await;
     alice.create_recovery_code().await.unwrap();
     let code = alice.create_link_code().await.unwrap();
@@ -236,7 +246,8 @@ async fn rove_13_7_3_no_store_opens_the_vault_of_the_history_code() {
     let world = World::start();
     let alice = world.keyed("alice").await;
     let code = alice.create_recovery_code().await.unwrap();
-    let (linked, recovered) = (world.log_in("alice", "linked").await, world.log_in("alice", "recovered").await);
+    let linked = world.log_in("alice", "linked").await;
+    let recovered = world.log_in("alice", "recovered").await;
     link(&alice, &linked).await;
     linked.renew_recovery().await.unwrap();
     recovered.use_code(&code).await.unwrap();
@@ -391,10 +402,12 @@ async fn rove_13_7_4_a_device_with_a_gap_does_not_replace_a_fuller_archive() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_conversation_that_the_server_does_not_list_stays_in_the_archive() {
-    let (world, mls) = (World::start(), OpenMls::new());
+    let world = World::start();
+    let mls = OpenMls::new();
     let alice = world.keyed("alice").await;
     let code = alice.create_recovery_code().await.unwrap();
-    let (key, account) = (key_of(&code), alice.account());
+    let key = key_of(&code);
+    let account = alice.account();
     // The inventory has one message at seq 2, and Alice's list is empty.
     let envelope = Envelope::decode([&[3, 0, 0, 1][..], &[9; 16], &[2, 2, 1]].concat().into()).unwrap();
     let sealed = envelope.seal(&mls, &key.envelope(&mls).unwrap(), account, [0; 12]).unwrap();
@@ -405,7 +418,8 @@ async fn a_conversation_that_the_server_does_not_list_stays_in_the_archive() {
 #[tokio::test(flavor = "multi_thread")]
 async fn rove_13_1_3_a_history_code_is_never_sent_to_reset_a_password() {
     let mut world = World::start();
-    let (address, code) = (world.server.address(), Code([7; 16]).to_string());
+    let address = world.server.address();
+    let code = Code([7; 16]).to_string();
     block_in_place(|| world.server.kill());
     for typed in [&code[..], &code[5..], &code.to_lowercase().replace('-', " ")] {
         let error = Client::reset_password(&address, typed, PASSWORD).await.unwrap_err();

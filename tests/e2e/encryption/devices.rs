@@ -90,7 +90,8 @@ async fn offline_posts_cross_a_change_of_the_keys_in_order_and_once() {
     let mut world = World::start();
     let (alice, bob) = tokio::join!(world.keyed("alice"), world.keyed("bob"));
     let (a, _) = encrypted_direct(&alice, &bob).await;
-    let (id, first) = (a.id(), say(&a, "one").await);
+    let id = a.id();
+    let first = say(&a, "one").await;
     bob.close().await;
     block_in_place(|| world.server.kill());
     for text in ["two", "three"] {
@@ -138,7 +139,8 @@ async fn posts_wait_while_a_verified_identity_has_changed() {
     let mut expected = vec!["verified"];
     say(&a, expected[0]).await;
     for (text, accepts) in [("verified again", false), ("accepted", true)] {
-        let (mine, theirs) = (alice.safety_number(bob.account()), bob.safety_number(alice.account()));
+        let mine = alice.safety_number(bob.account());
+        let theirs = bob.safety_number(alice.account());
         let digits = theirs.await.unwrap().digits;
         assert_eq!((mine.await.unwrap().digits, digits.len()), (digits.clone(), 71));
         alice.verify_identity(bob.account(), &digits).await.unwrap();
@@ -203,7 +205,8 @@ async fn devices_keep_their_texts_when_the_server_is_restored() {
     tokio::join!(alice.close(), bob.close());
 
     restore(&mut world.server, world.dir.path());
-    let (a, b) = (open(&world.reopen("alice").await, id).await, open(&world.reopen("bob").await, id).await);
+    let a = open(&world.reopen("alice").await, id).await;
+    let b = open(&world.reopen("bob").await, id).await;
     let is_lost = |item: &TimelineItem| item.delivery == Delivery::Refused(ErrorCode::LogReplaced);
     let lost = answered("the lost message", async || a.items(100).await.unwrap().into_iter().find(is_lost)).await;
     shows(&b, &["one", "two"]).await;

@@ -129,7 +129,8 @@ async fn a_post_that_was_queued_before_the_switch_is_encrypted() {
     let mut world = World::start();
     let (alice, bob) = tokio::join!(world.keyed("alice"), world.keyed("bob"));
     let id = alice.create_direct("bob").await.unwrap();
-    let (a, b) = (open(&alice, id).await, open(&bob, id).await);
+    let a = open(&alice, id).await;
+    let b = open(&bob, id).await;
     say(&a, "plain").await;
     block_in_place(|| world.server.kill());
     a.post("queued").await.unwrap();

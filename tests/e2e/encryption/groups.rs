@@ -10,7 +10,8 @@ async fn members_read_only_the_messages_of_their_time() {
     let world = World::start();
     let (alice, bob, carla) = tokio::join!(world.keyed("alice"), world.keyed("bob"), world.keyed("carla"));
     let id = alice.create_encrypted_group("Family", &[bob.account()]).await.unwrap();
-    let (a, b) = (open(&alice, id).await, open(&bob, id).await);
+    let a = open(&alice, id).await;
+    let b = open(&bob, id).await;
     say(&a, "two of us").await;
     assert!(a.summary().unwrap().is_encrypted());
 

@@ -41,7 +41,8 @@ async fn rove_14_10_1_the_same_account_keeps_its_store_as_a_new_device() {
     let digits = bob.safety_number(alice.account()).await.unwrap().digits;
     bob.verify_identity(alice.account(), &digits).await.unwrap();
     bob.create_recovery_code().await.unwrap();
-    let (account, old) = (bob.account(), bob.device());
+    let account = bob.account();
+    let old = bob.device();
     bob.close().await;
     say(&a, "unread").await;
     let group = open(&alice, alice.create_encrypted_group("New", &[account]).await.unwrap()).await;
@@ -55,7 +56,8 @@ async fn rove_14_10_1_the_same_account_keeps_its_store_as_a_new_device() {
 
     let bob = world.log_in("bob", "bob").await;
     assert!(bob.device() != old && bob.device_keys() == EncryptionStatus::On);
-    let (b, in_group) = (open(&bob, a.id()).await, open(&bob, group.id()).await);
+    let b = open(&bob, a.id()).await;
+    let in_group = open(&bob, group.id()).await;
     tokio::join!(shows(&a, &["read", "unread", "unsent"]), shows(&b, &["read", "unread", "unsent"]));
     say(&group, "back").await;
     shows(&in_group, &["welcome", "back"]).await;
@@ -73,7 +75,8 @@ async fn only_a_successful_log_in_of_another_account_empties_the_store() {
     world.revoke("bob", bob.device()).await;
     rejected(bob).await;
 
-    let (address, options) = (world.server.address(), || Options::new(world.store("bob")));
+    let address = world.server.address();
+    let options = || Options::new(world.store("bob"));
     let accepting = || Options { accept: Some(Risk::HistoryLoss), ..options() };
     Client::log_in(&address, "bob", "a wrong password", accepting()).await.unwrap_err();
     Client::sign_up(&address, "alice", PASSWORD, accepting()).await.unwrap_err();
@@ -109,7 +112,8 @@ async fn a_log_in_after_a_suspension_or_a_restore_keeps_the_messages() {
     // The backup lacks the new device.
     restore(&mut world.server, world.dir.path());
     rejected(world.reopen("bob").await).await;
-    let (alice, bob) = (world.reopen("alice").await, world.log_in("bob", "bob").await);
+    let alice = world.reopen("alice").await;
+    let bob = world.log_in("bob", "bob").await;
     let a = open(&alice, a.id()).await;
     let b = open(&bob, a.id()).await;
     say(&a, "two").await;

@@ -106,7 +106,8 @@ struct Services {
 
 impl Services {
     async fn start() -> Self {
-        let (web, hook) = (WebPush::start(Http::Any).await, Webhook::start(Http::Any).await);
+        let web = WebPush::start(Http::Any).await;
+        let hook = Webhook::start(Http::Any).await;
         Self { web, fcm: Fcm::start().await, hook }
     }
 
@@ -116,7 +117,8 @@ impl Services {
     }
 
     fn targets(&self) -> [PushTarget; 3] {
-        let (browser, bytes) = (self.web.subscribe(), |text: &str| URL_SAFE_NO_PAD.decode(text).unwrap());
+        let browser = self.web.subscribe();
+        let bytes = |text: &str| URL_SAFE_NO_PAD.decode(text).unwrap();
         [
             PushTarget::WebPush { key: bytes(&browser.p256dh), auth: bytes(&browser.auth), endpoint: browser.endpoint },
             PushTarget::Fcm { token: self.fcm.register() },
@@ -169,8 +171,10 @@ async fn kill_reader(profile: &Path, group: &mut Group) {
 /// backup are compressed and encrypted, so only a restore reads them.
 fn restored(cluster: &Cluster, dir: &Path) -> PathBuf {
     let text = |path: PathBuf| path.display().to_string();
-    let (config, key) = (text(cluster.home(1).join("rove.toml")), text(cluster.home(1).join("backup.key")));
-    let (backups, home) = (text(dir.join("backups")), text(dir.join("restored")));
+    let config = text(cluster.home(1).join("rove.toml"));
+    let key = text(cluster.home(1).join("backup.key"));
+    let backups = text(dir.join("backups"));
+    let home = text(dir.join("restored"));
     run(&["backup", "init", &backups, "--config", &config]);
     run(&["backup", "run", "--config", &config]);
     run(&["restore", &backups, "--key", &key, "--dir", &home, "--host", "localhost"]);
@@ -199,7 +203,8 @@ async fn check_nodes(mut cluster: Cluster, groups: &[Group; 2]) {
     }
     cluster.kill_all();
     for node in cluster.ids() {
-        let (home, log) = (cluster.home(node), cluster.node(node).log());
+        let home = cluster.home(node);
+        let log = cluster.node(node).log();
         assert_eq!(search(groups, "the state", &stores::state(&home).unwrap()), all);
         let directory = stores::directory(&home);
         assert!(
@@ -212,7 +217,8 @@ async fn check_nodes(mut cluster: Cluster, groups: &[Group; 2]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_node_backup_log_or_push_has_an_encrypted_text_or_key() {
-    let (dir, services) = (tempfile::tempdir().unwrap(), Services::start().await);
+    let dir = tempfile::tempdir().unwrap();
+    let services = Services::start().await;
     let dir = dir.path();
     let push = services.config(dir);
     // Without a flush, the Raft log keeps all entries.

@@ -35,7 +35,8 @@ pub(super) fn assert_fails<T: Debug>(result: Result<T, Error>, kind: ErrorKind, 
 
 /// Posts the texts without waiting for each.
 async fn say_all(conversation: &Conversation, texts: &[String]) -> Vec<Seq> {
-    let (mut posts, mut seqs) = (Vec::new(), Vec::new());
+    let mut posts = Vec::new();
+    let mut seqs = Vec::new();
     for text in texts {
         posts.push(conversation.post(text).await.unwrap());
     }
@@ -56,11 +57,13 @@ async fn found(client: &Client, word: &str) -> usize {
 #[tokio::test(flavor = "multi_thread")]
 async fn rove_13_4_1_linking_leaves_no_gap_while_the_peer_keeps_posting() {
     let world = World::start();
-    let (alice, bob) = (world.keyed("alice").await, world.keyed("bob").await);
+    let alice = world.keyed("alice").await;
+    let bob = world.keyed("bob").await;
     let (at_alice, at_bob) = encrypted_direct(&alice, &bob).await;
     say(&at_alice, "mine").await;
     let phone = world.log_in("alice", "phone").await;
-    let (mut texts, is_linked) = (vec!["mine".to_owned()], std::sync::atomic::AtomicBool::new(false));
+    let mut texts = vec!["mine".to_owned()];
+    let is_linked = std::sync::atomic::AtomicBool::new(false);
     let posting = async {
         while !is_linked.load(std::sync::atomic::Ordering::Relaxed) {
             texts.push(format!("number {}", texts.len()));
@@ -86,7 +89,8 @@ async fn rove_13_4_1_linking_leaves_no_gap_while_the_peer_keeps_posting() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_linked_device_shows_the_history_everywhere() {
     let world = World::start();
-    let (alice, bob) = (world.keyed("alice").await, world.keyed("bob").await);
+    let alice = world.keyed("alice").await;
+    let bob = world.keyed("bob").await;
     let (at_alice, at_bob) = encrypted_direct(&alice, &bob).await;
     let file = vec![Attachment::from_bytes("plan.txt", "the plan")];
     let file = posted(at_bob.send_files(file, "attached", PostOptions::default()).await.unwrap()).await;
@@ -108,7 +112,8 @@ async fn a_linked_device_shows_the_history_everywhere() {
     let phone = world.log_in("alice", "phone").await;
     let at_phone = open(&phone, at_bob.id()).await;
     shows(&at_phone, &["<before>"]).await;
-    let (mut feed, mut items) = (at_phone.timeline(50).await.unwrap(), Vec::new());
+    let mut feed = at_phone.timeline(50).await.unwrap();
+    let mut items = Vec::new();
     let (_, summary) = link(&alice, &phone).await;
     assert_eq!((summary.conversations, summary.messages, summary.is_complete), (2, 3, true));
     assert_eq!(phone.history_progress(), None);
@@ -133,11 +138,13 @@ async fn a_linked_device_shows_the_history_everywhere() {
 #[tokio::test(flavor = "multi_thread")]
 async fn rove_13_6_2_recovery_applies_later_deletions_and_marks_the_gap() {
     let world = World::start();
-    let (alice, bob) = (world.keyed("alice").await, world.keyed("bob").await);
+    let alice = world.keyed("alice").await;
+    let bob = world.keyed("bob").await;
     let (_, at_bob) = encrypted_direct(&alice, &bob).await;
     say(&at_bob, "one").await;
     let code = alice.create_recovery_code().await.unwrap();
-    let (two, three) = (say(&at_bob, "two").await, say(&at_bob, "three").await);
+    let two = say(&at_bob, "two").await;
+    let three = say(&at_bob, "three").await;
     posted(at_bob.edit(two, "two again").await.unwrap()).await;
     assert_eq!(alice.renew_recovery().await.unwrap().messages, 3);
     alice.log_out().await.unwrap();
@@ -181,7 +188,8 @@ async fn a_recovery_code_never_gets_the_identity_of_a_later_reset() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_interrupted_import_of_a_long_log_ends_by_itself() {
     let world = World::start();
-    let (alice, bob) = (world.keyed("alice").await, world.keyed("bob").await);
+    let alice = world.keyed("alice").await;
+    let bob = world.keyed("bob").await;
     let (_, at_bob) = encrypted_direct(&alice, &bob).await;
     // The newest chunk is small, so the interruption falls between the two.
     let text = |at: usize| format!("{at} {}", "long ".repeat(if at < 30 { 2_000 } else { 1 })).trim().to_owned();
@@ -220,7 +228,8 @@ async fn an_interrupted_import_of_a_long_log_ends_by_itself() {
 #[tokio::test(flavor = "multi_thread")]
 async fn rove_13_6_1_an_import_keeps_what_the_device_has_opened() {
     let world = World::start();
-    let (alice, bob) = (world.keyed("alice").await, world.keyed("bob").await);
+    let alice = world.keyed("alice").await;
+    let bob = world.keyed("bob").await;
     let (_, at_bob) = encrypted_direct(&alice, &bob).await;
     say(&at_bob, "old").await;
     let code = alice.create_recovery_code().await.unwrap();
@@ -243,8 +252,10 @@ async fn rove_13_6_1_an_import_keeps_what_the_device_has_opened() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wrong_used_or_expired_code_has_its_own_error() {
     let mut world = World::start();
-    let (alice, bob) = (world.keyed("alice").await, world.keyed("bob").await);
-    let (second, third) = (world.log_in("alice", "second").await, world.log_in("alice", "third").await);
+    let alice = world.keyed("alice").await;
+    let bob = world.keyed("bob").await;
+    let second = world.log_in("alice", "second").await;
+    let third = world.log_in("alice", "third").await;
     assert_no_keys(third.create_link_code().await);
     assert_no_keys(third.create_recovery_code().await);
     let (used, _) = link(&alice, &second).await;
@@ -279,9 +290,11 @@ async fn a_wrong_used_or_expired_code_has_its_own_error() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_running_device_renews_an_archive_of_yesterday() {
     let mut world = World::start();
-    let (alice, bob) = (world.keyed("alice").await, world.keyed("bob").await);
+    let alice = world.keyed("alice").await;
+    let bob = world.keyed("bob").await;
     let (at_alice, at_bob) = encrypted_direct(&alice, &bob).await;
-    let (id, code) = (at_alice.id(), alice.create_recovery_code().await.unwrap());
+    let id = at_alice.id();
+    let code = alice.create_recovery_code().await.unwrap();
     let before = alice.recovery_status().await.unwrap().unwrap();
     alice.close().await;
     block_in_place(|| {
@@ -314,13 +327,15 @@ pub(super) async fn session_of(world: &World, handle: &str) -> Session {
 async fn rove_13_3_1_only_its_account_gets_an_archive_and_it_has_no_text() {
     const SECRET: &str = "qv7Lz1xW9pKd3RtY";
     let mut world = World::start_with(&[("ROVE_ACCOUNTS_ERASE_AFTER_DAYS", "0")]);
-    let (alice, bob) = (world.keyed("alice").await, world.keyed("bob").await);
+    let alice = world.keyed("alice").await;
+    let bob = world.keyed("bob").await;
     let (at_alice, at_bob) = encrypted_direct(&alice, &bob).await;
     say(&at_alice, SECRET).await;
     say(&at_bob, "of bob").await;
     let code = Code::parse(&alice.create_recovery_code().await.unwrap()).unwrap();
     let get = GetVault::new(Some(code.key(&rove_mls::OpenMls::new()).unwrap().id)).encode_body();
-    let (mut own, mut other) = (session_of(&world, "alice").await, session_of(&world, "bob").await);
+    let mut own = session_of(&world, "alice").await;
+    let mut other = session_of(&world, "bob").await;
     let vault = Vault::decode_body(own.request(Method::GetVault, get.clone()).await.body).unwrap();
     let part = GetArchive::new(vault.archive, 0).encode_body();
     let archive = own.request(Method::GetArchive, part.clone()).await.body;

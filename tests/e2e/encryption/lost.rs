@@ -30,7 +30,8 @@ async fn rove_14_7_4_lost_messages_stay_on_the_device_and_in_archives() {
     let mut world = World::start_with(&[("ROVE_ACCOUNTS_ERASE_AFTER_DAYS", "0")]);
     let (alice, bob) = tokio::join!(world.keyed("alice"), world.keyed("bob"));
     let (a, b) = encrypted_direct(&alice, &bob).await;
-    let (id, code) = (a.id(), bob.create_recovery_code().await.unwrap());
+    let id = a.id();
+    let code = bob.create_recovery_code().await.unwrap();
     say(&a, "one").await;
     let laptop = world.log_in("bob", "laptop").await;
     laptop.use_code(&code).await.unwrap();
@@ -48,7 +49,8 @@ async fn rove_14_7_4_lost_messages_stay_on_the_device_and_in_archives() {
 
     restore(&mut world.server, world.dir.path());
     let (alice, bob) = tokio::join!(world.reopen("alice"), world.reopen("bob"));
-    let (a, b) = (open(&alice, id).await, open(&bob, id).await);
+    let a = open(&alice, id).await;
+    let b = open(&bob, id).await;
     keeps(&b, &["at eight", "brief", "again"]).await;
     assert!(bob.search(Wanted::new("eight")).await.unwrap()[0].item.is_lost());
     let is_refused = |item: &TimelineItem| item.delivery != Delivery::Posted;
@@ -114,7 +116,8 @@ async fn rove_13_6_3_an_import_keeps_what_the_log_no_longer_has() {
     posted(old.edit(say(&old, "to").await, "two").await.unwrap()).await;
     say(&new, "okapi").await;
     let code = alice.create_recovery_code().await.unwrap();
-    let (account, device) = (alice.account(), alice.device());
+    let account = alice.account();
+    let device = alice.device();
     alice.close().await;
 
     // The server goes back to its backup, and keeps only the newer archive.
@@ -151,7 +154,8 @@ async fn a_running_app_follows_a_restore_in_list_timeline_and_warning() {
     let mut world = World::start();
     let (alice, bob) = tokio::join!(world.keyed("alice"), world.keyed("bob"));
     let (a, b) = encrypted_direct(&alice, &bob).await;
-    let (mut feed, mut items) = (b.timeline(50).await.unwrap(), Vec::new());
+    let mut feed = b.timeline(50).await.unwrap();
+    let mut items = Vec::new();
     let secret = say(&a, "secret").await;
     posted(a.edit(say(&a, "at seven").await, "at eight").await.unwrap()).await;
     back_up(&world.server, world.dir.path());

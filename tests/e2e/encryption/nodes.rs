@@ -56,7 +56,8 @@ async fn commit_noise(session: &mut Session, id: ConversationId) -> (Seq, Commit
     let info = CommitInfo::new(roster.epoch, [7; 16], false, Vec::new().into(), noise.collect());
     let record = CommitRecord::new(info, Bytes::new());
     let commit = Commit::new(id, roster.roster, 0, record.clone()).encode_body();
-    let (size, mut offset) = (u32::try_from(commit.len()).unwrap(), 0);
+    let size = u32::try_from(commit.len()).unwrap();
+    let mut offset = 0;
     for part in commit.chunks(limits::COMMIT_PART) {
         answer(session, Method::Commit, CommitPart::new(offset, size, part.to_vec().into()).encode_body()).await;
         offset += u32::try_from(part.len()).unwrap();
@@ -128,7 +129,8 @@ async fn rove_14_3_4_a_node_without_a_majority_gives_no_keys_or_commits() {
     let dir = tempfile::tempdir().unwrap();
     let (mut cluster, [a, b]) = three_nodes(dir.path(), |_| {}).await;
     say(&a, "one").await;
-    let (id, bob) = (a.id(), b.client().account());
+    let id = a.id();
+    let bob = b.client().account();
     let mut reads = Vec::new();
     for (method, body) in [
         (Method::GetKeys, GetKeys::new(bob).encode_body()),
@@ -166,7 +168,8 @@ async fn a_recovery_code_works_on_a_server_from_a_backup() {
     let new = world.log_in("alice", "new").await;
     assert!(new.recovery_status().await.unwrap().is_some());
     new.use_code(&code).await.unwrap();
-    let (at_new, b) = (open(&new, id).await, open(&world.reopen("bob").await, id).await);
+    let at_new = open(&new, id).await;
+    let b = open(&world.reopen("bob").await, id).await;
     say(&b, "two").await;
     shows(&at_new, &["one", "two"]).await;
 }

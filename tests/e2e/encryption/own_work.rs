@@ -10,7 +10,8 @@ use super::keeping::rejected;
 use super::*;
 
 async fn export(client: &Client) -> Vec<Value> {
-    let (mut lines, mut after) = (Vec::new(), None);
+    let mut lines = Vec::new();
+    let mut after = None;
     loop {
         let page = client.export(after.as_deref()).await.unwrap();
         lines.extend(page.lines.split('\n').map(|line| serde_json::from_str::<Value>(line).unwrap()));
@@ -37,7 +38,8 @@ async fn offline_posts_get_their_mentions_after_a_new_log_in() {
     let mut groups = Vec::new();
     for (id, new) in [(sealed, &pia), (plain, &tova)] {
         let group = open(&bob, id).await;
-        let (first, second) = (say(&group, "typo").await, say(&group, "wrong").await);
+        let first = say(&group, "typo").await;
+        let second = say(&group, "wrong").await;
         wait_for_events(&group, second).await;
         groups.push((id, new, first, second));
     }
@@ -50,7 +52,8 @@ async fn offline_posts_get_their_mentions_after_a_new_log_in() {
     world.server.pause();
     let bob = world.reopen("bob").await;
     for &(id, new, first, second) in &groups {
-        let (group, text) = (open(&bob, id).await, |word| format!("@{} {word}", new.handle()));
+        let group = open(&bob, id).await;
+        let text = |word| format!("@{} {word}", new.handle());
         group.edit(first, &text("edit")).await.unwrap();
         group.delete(second).await.unwrap();
         group.reply(first, &text("reply")).await.unwrap();
@@ -67,7 +70,8 @@ async fn offline_posts_get_their_mentions_after_a_new_log_in() {
 
     let bob = world.log_in("bob", "bob").await;
     for (id, new, ..) in groups {
-        let (group, text) = (open(&alice, id).await, |word| format!("@{} {word}", new.handle()));
+        let group = open(&alice, id).await;
+        let text = |word| format!("@{} {word}", new.handle());
         shows(&group, &[&text("edit"), "<deleted>", &text("reply"), &text("caption")]).await;
         let mut items = posted_items(&group).await;
         items.retain(|item| item.text().is_some());
@@ -82,7 +86,8 @@ async fn rove_14_10_5_a_log_out_sends_the_queue_and_names_the_rest() {
     let world = World::start();
     let (alice, bob) = tokio::join!(world.plain("alice"), world.plain("bob"));
     let id = alice.create_group("Crew", &[bob.account()]).await.unwrap();
-    let (group, long) = (open(&bob, id).await, "x".repeat(15_000));
+    let group = open(&bob, id).await;
+    let long = "x".repeat(15_000);
     let seq = say(&group, "first").await;
     alice.change_members(id, &[(bob.account(), Role::ReadOnly)]).await.unwrap();
     group.edit(seq, "two\nlines").await.unwrap();
@@ -168,7 +173,8 @@ async fn rove_7_11_3_an_export_has_settings_preferences_and_extensions() {
     for id in [sealed, alice.create_group("Crew", &[bob.account()]).await.unwrap()] {
         let group = open(&alice, id).await;
         let root = posted(group.accepting(Risk::Disclosure).forward("root", false).await.unwrap()).await;
-        let (thread, expires_s) = (Some(root), Some(3_600));
+        let thread = Some(root);
+        let expires_s = Some(3_600);
         let options = PostOptions { thread, expires_s, formatted: true, automatic: true, ..PostOptions::default() };
         let reply = posted(group.post_with("@bob", options).await.unwrap()).await;
         say(&group, "@everyone").await;

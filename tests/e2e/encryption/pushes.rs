@@ -38,7 +38,8 @@ pub(super) async fn keyed(server: &Server, handle: &str, store: &Path) -> Client
 
 impl World {
     async fn start(variables: &[(&str, &str)]) -> Self {
-        let (dir, hook) = (tempfile::tempdir().unwrap(), Webhook::start(Http::Any).await);
+        let dir = tempfile::tempdir().unwrap();
+        let hook = Webhook::start(Http::Any).await;
         let push = config(dir.path(), "preview = true", &[hook.section(dir.path())]);
         let keys = format!("notification_previews = true\n{push}");
         Self { server: Server::builder(dir.path()).keys(&keys).variables(variables).start(), hook, dir }
@@ -76,7 +77,8 @@ impl World {
 
 /// Returns the lines of a notification, also those that were shown before.
 async fn lines(access: &NotificationAccess, push: &Value) -> Vec<String> {
-    let (dir, payload) = (tempfile::tempdir().unwrap(), push.to_string());
+    let dir = tempfile::tempdir().unwrap();
+    let payload = push.to_string();
     let read = read_notification(access, payload.as_bytes(), dir.path(), rove_tests::PATIENCE).await.unwrap();
     read.messages.iter().map(|message| format!("{}: {}", message.from, message.text)).collect()
 }
@@ -86,7 +88,8 @@ async fn rove_7_9_6_a_notification_opens_messages_on_a_copy_of_the_keys() {
     let world = World::start(&[]).await;
     let (alice, bob, carol) = tokio::join!(world.keyed("alice"), world.keyed("bob"), world.keyed("carol"));
     let id = alice.create_encrypted_group("secret", &[bob.account(), carol.account()]).await.unwrap();
-    let (at_alice, access) = (open(&alice, id).await, world.register(&bob).await);
+    let at_alice = open(&alice, id).await;
+    let access = world.register(&bob).await;
     bob.close().await;
     let mut said = vec![say(&at_alice, "one").await];
     let push = world.pushed(said[0], &said).await;

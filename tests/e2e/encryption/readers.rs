@@ -5,7 +5,8 @@ use rove_client::{Delivery, LossReason, Protection, SettingChange};
 use super::*;
 
 pub(super) async fn link(world: &World, old: &Client, device: &str) -> Client {
-    let (new, code) = (world.log_in(old.handle(), device).await, old.create_link_code().await.unwrap());
+    let new = world.log_in(old.handle(), device).await;
+    let code = old.create_link_code().await.unwrap();
     let (sent, used) = tokio::join!(old.send_history(&code), new.use_code(&code));
     sent.and(used).unwrap();
     new
@@ -76,7 +77,8 @@ async fn a_verification_and_its_end_reach_the_other_devices() {
 async fn a_sender_learns_of_a_member_without_a_device() {
     let world = World::start();
     let (alice, bob, carla) = tokio::join!(world.keyed("alice"), world.keyed("bob"), world.keyed("carla"));
-    let ((direct, _), gone) = (encrypted_direct(&alice, &bob).await, bob.account());
+    let (direct, _) = encrypted_direct(&alice, &bob).await;
+    let gone = bob.account();
     let group = open(&alice, alice.create_encrypted_group("crew", &[gone, carla.account()]).await.unwrap()).await;
     tokio::join!(say(&direct, "one"), say(&group, "one"));
     world.log_in("bob", "keyless").await.revoke_device(bob.device()).await.unwrap();

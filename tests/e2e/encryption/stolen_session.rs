@@ -86,7 +86,8 @@ async fn refused_resets_block_no_code_and_no_other_device() {
 async fn a_device_warns_of_changes_that_another_one_has_made() {
     let warning = async |client: &Client| client.recovery_status().await.map(|_| client.key_warning()).unwrap();
     let world = World::start();
-    let (phone, laptop) = (world.keyed("alice").await, world.log_in("alice", "laptop").await);
+    let phone = world.keyed("alice").await;
+    let laptop = world.log_in("alice", "laptop").await;
     assert_eq!(warning(&laptop).await, None);
     laptop.use_code(&phone.create_recovery_code().await.unwrap()).await.unwrap();
     laptop.renew_recovery().await.unwrap();

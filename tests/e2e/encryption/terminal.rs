@@ -123,7 +123,8 @@ async fn the_terminal_removes_a_lost_device() {
     let options = Options { device_name: Some("lost phone".to_owned()), ..Options::new(world.store("phone")) };
     let phone = Client::log_in(&world.server.address(), "alice", PASSWORD, options).await.unwrap();
     phone.use_code(json(&alice, "encryption recovery new")[0]["code"].as_str().unwrap()).await.unwrap();
-    let (lost, devices) = (phone.device(), json(&alice, "devices"));
+    let lost = phone.device();
+    let devices = json(&alice, "devices");
     let created_ms = phone.device_details().await.unwrap()[1].created_ms;
     let expected = serde_json::json!({
         "device": lost.0, "name": "lost phone", "this": false, "created_ms": created_ms, "has_keys": true,
@@ -197,7 +198,8 @@ async fn a_script_needs_a_flag_to_disclose_or_destroy_encrypted_words() {
 async fn a_blocker_takes_back_encrypted_reactions_and_messages() {
     let world = World::start();
     let [alice, bob] = alice_and_bob(&world);
-    let (hers, his) = (alice.posts("send bob zebra"), bob.posts("send alice okapi"));
+    let hers = alice.posts("send bob zebra");
+    let his = bob.posts("send alice okapi");
     bob.posts(&format!("react alice {hers} tapir"));
     bob.posts(&format!("react alice {hers} lemur"));
     let shown = |rove: &Rove, other| {

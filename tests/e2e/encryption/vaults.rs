@@ -74,8 +74,10 @@ fn every_wrong_digit_and_every_swap_in_a_code_is_noticed() {
 
 #[test]
 fn rove_13_2_1_a_vault_opens_only_with_its_code_and_account() {
-    let (mls, account) = (OpenMls::new(), AccountId(7));
-    let (key, nonce) = (CODE.key(&mls).unwrap(), *b"\xa0\xa1\xa2\xa3\xa4\xa5\xa6\xa7\xa8\xa9\xaa\xab");
+    let mls = OpenMls::new();
+    let account = AccountId(7);
+    let key = CODE.key(&mls).unwrap();
+    let nonce = *b"\xa0\xa1\xa2\xa3\xa4\xa5\xa6\xa7\xa8\xa9\xaa\xab";
     let sealed = contents(Vec::new()).seal(&mls, &key, account, nonce).unwrap();
     for bytes in [&key.id[..], &sealed[..12], &sealed[12..48], &sealed[48..]] {
         assert!(SPECIFICATION.contains(&format!("`{}`", hex(bytes))), "{}", hex(bytes));
@@ -95,9 +97,11 @@ fn vector(name: &str) -> Vec<u8> {
 
 #[test]
 fn rove_13_2_2_only_the_code_opens_a_vault_and_no_server_forges_one() {
-    let (mls, account) = (OpenMls::new(), AccountId(7));
+    let mls = OpenMls::new();
+    let account = AccountId(7);
     let key = CODE.key(&mls).unwrap();
-    let (stored, seed) = (key.renewal(&mls, false).unwrap(), key.seed(&mls).unwrap());
+    let stored = key.renewal(&mls, false).unwrap();
+    let seed = key.seed(&mls).unwrap();
     assert_eq!((seed.0.to_vec(), stored.public.to_vec()), (vector("seed"), vector("public")));
     let open = |sealed: &[u8]| Envelope::open(&mls, &stored.envelope, account, sealed);
     assert_eq!(open(&vector("invitation")), Some(Envelope::Invitation));
@@ -148,7 +152,9 @@ fn chunk() -> Chunk {
 }
 
 fn chunks_of(archive: &ArchiveKey, parts: &[Bytes]) -> Result<Vec<Chunk>, rove_client::Error> {
-    let (mls, mut opener, mut chunks) = (OpenMls::new(), Opener::new(archive), Vec::new());
+    let mls = OpenMls::new();
+    let mut opener = Opener::new(archive);
+    let mut chunks = Vec::new();
     for part in parts {
         opener.add(&mls, part)?;
         while let Some(chunk) = opener.chunk()? {
@@ -161,7 +167,8 @@ fn chunks_of(archive: &ArchiveKey, parts: &[Bytes]) -> Result<Vec<Chunk>, rove_c
 
 #[test]
 fn rove_13_5_2_a_full_archive_opens_and_a_changed_one_does_not() {
-    let (mls, mut sealer) = (OpenMls::new(), Sealer::new(Secret([3; 32]), 7));
+    let mls = OpenMls::new();
+    let mut sealer = Sealer::new(Secret([3; 32]), 7);
     let added = (0..99).take_while(|_| sealer.add(&mls, &chunk()).unwrap()).count();
     let length = sealer.end(&mls).unwrap();
     let parts: Vec<Bytes> = std::iter::from_fn(|| sealer.part()).collect();
@@ -211,7 +218,8 @@ fn assert_shows(value: &impl std::fmt::Debug, fields: &str) {
 #[test]
 fn vaults_with_pins_and_an_archive_match_the_vectors() {
     for vector in vectors("vaults") {
-        let (mls, account) = (OpenMls::new(), AccountId(vector["account"].as_u64().unwrap()));
+        let mls = OpenMls::new();
+        let account = AccountId(vector["account"].as_u64().unwrap());
         let key = Code(bytes(&vector["code"]).try_into().unwrap()).key(&mls).unwrap();
         let nonce = bytes(&vector["nonce"]).try_into().unwrap();
         let contents = Contents::open(&mls, &key, account, &bytes(&vector["simple"])).unwrap();
@@ -278,13 +286,15 @@ fn assert_is_chunk(chunk: &Chunk, vector: &Value) {
 #[test]
 fn an_archive_and_its_chunks_match_the_vectors() {
     for vector in vectors("archives") {
-        let (key, part) = (bytes(&vector["key"]).try_into().unwrap(), Bytes::from(bytes(&vector["ciphertext"])));
+        let key = bytes(&vector["key"]).try_into().unwrap();
+        let part = Bytes::from(bytes(&vector["ciphertext"]));
         let archive = ArchiveKey { id: 1, key, length: part.len() as u64, summary: HistorySummary::default() };
         let chunks = chunks_of(&archive, std::slice::from_ref(&part)).unwrap();
         let expected = vector["chunks"].as_array().unwrap();
         assert_eq!(chunks.len(), expected.len());
 
-        let (mls, mut sealer) = (OpenMls::new(), Sealer::new(Secret(key), 1));
+        let mls = OpenMls::new();
+        let mut sealer = Sealer::new(Secret(key), 1);
         for (chunk, expected) in chunks.iter().zip(expected) {
             assert_is_chunk(chunk, expected);
             assert!(sealer.add(&mls, chunk).unwrap());

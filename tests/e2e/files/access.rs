@@ -35,7 +35,8 @@ impl Caller {
 
     /// Returns the status with which the caller can read a file. It must be the same for all ways.
     async fn reads(&self, conversation: ConversationId, seq: Seq, file: &File) -> u16 {
-        let (path, mut all) = (file.download_path(conversation, seq), Vec::new());
+        let path = file.download_path(conversation, seq);
+        let mut all = Vec::new();
         for http in &self.tokens {
             let answer = http.get(&path, &[]).await;
             assert_eq!(answer.body == file.bytes, answer.status == 200);
@@ -67,7 +68,8 @@ impl Caller {
 
     /// Returns the statuses of setting, reading and removing the avatar.
     async fn has_avatar(&self) -> [u16; 3] {
-        let (jpeg, mut all) = (File::of(vec![0xff, 0xd8, 0xff]), Vec::new());
+        let jpeg = File::of(vec![0xff, 0xd8, 0xff]);
+        let mut all = Vec::new();
         let path = format!("/v1/avatars/{}/{}", self.person.account().0, &jpeg.sha256.to_string()[..16]);
         for http in &self.tokens {
             all.push([
@@ -160,8 +162,10 @@ async fn rove_10_5_1_only_those_who_see_a_message_get_its_file() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_blocked_account_sends_no_file_and_does_not_learn_of_the_block() {
     let mut alone = Alone::start("").await;
-    let (server, session) = (&alone.server, &mut alone.session);
-    let (bob, [old, new]) = (Caller::sign_up(server, "bob").await, [(); 2].map(|()| File::random(100)));
+    let server = &alone.server;
+    let session = &mut alone.session;
+    let bob = Caller::sign_up(server, "bob").await;
+    let [old, new] = [(); 2].map(|()| File::random(100));
     let direct = ask(session, Call::CreateDirect, CreateDirect { peer: bob.person.account() }).await;
     let direct = ConversationInfo::decode_body(direct).unwrap().conversation;
     let before = alone.http.share(session, direct, &old).await;
@@ -176,7 +180,8 @@ async fn a_blocked_account_sends_no_file_and_does_not_learn_of_the_block() {
 async fn rove_10_5_3_a_transfer_token_opens_only_files_for_a_week() {
     const DAY: Duration = Duration::from_secs(24 * 3_600);
     let Alone { mut server, mut session, http, group, _dir, .. } = Alone::start("").await;
-    let (token, file) = (transfer_token(&http).await, File::random(100));
+    let token = transfer_token(&http).await;
+    let file = File::random(100);
     let transfer = Http::new(&server, &token);
     let seq = transfer.share(&mut session, group, &file).await;
 
@@ -185,7 +190,8 @@ async fn rove_10_5_3_a_transfer_token_opens_only_files_for_a_week() {
     for (path, methods) in document["paths"].as_object().unwrap().iter().filter(|(path, _)| *path != "/v1/notification")
     {
         for (method, route) in methods.as_object().unwrap().iter().filter(|(_, route)| route["security"].is_array()) {
-            let (method, path) = (method.to_uppercase().parse().unwrap(), path.replace(['{', '}'], ""));
+            let method = method.to_uppercase().parse().unwrap();
+            let path = path.replace(['{', '}'], "");
             let status = transfer.call(method, &format!("{path}?conversation={group}"), &[], Bytes::new()).await.status;
             assert_eq!(status != 401, route["tags"][0] == "files" && path != "/v1/transfer-token", "{path}: {status}");
         }

@@ -65,11 +65,13 @@ async fn files_go_on_while_the_bucket_hangs_and_it_catches_up() {
     };
     let mut cluster = block_in_place(|| Cluster::start_after(dir.path(), 3, "", change));
     let alice = Person::sign_up(cluster.node(1), "alice").await;
-    let (mut session, http) = (alice.connect(cluster.node(1)).await, Http::new(cluster.node(1), &alice.token));
+    let mut session = alice.connect(cluster.node(1)).await;
+    let http = Http::new(cluster.node(1), &alice.token);
     let group = session.group(1, "Files", &[]).await;
 
     // The first file has two parts.
-    let (old, deleted) = (File::random(9 * MIB), File::random(MIB + 1));
+    let old = File::random(9 * MIB);
+    let deleted = File::random(MIB + 1);
     let old_seq = http.share(&mut session, group, &old).await;
     let deleted_seq = http.share(&mut session, group, &deleted).await;
     has_only(&s3, "one", group, &[&old, &deleted]).await;
@@ -83,11 +85,13 @@ async fn files_go_on_while_the_bucket_hangs_and_it_catches_up() {
     s3.pause();
     alice.connect(cluster.node(1)).await.delete(group, deleted_seq).await;
     let outage = Duration::from_secs(std::env::var("OUTAGE_SECONDS").map_or(0, |seconds| seconds.parse().unwrap()));
-    let (began, mut recent) = (Instant::now(), Vec::new());
+    let began = Instant::now();
+    let mut recent = Vec::new();
     let mut every = tokio::time::interval(Duration::from_secs(30));
     while recent.is_empty() || began.elapsed() < outage {
         every.tick().await;
-        let (file, mut session) = (File::random(MIB + 2), alice.connect(cluster.node(1)).await);
+        let file = File::random(MIB + 2);
+        let mut session = alice.connect(cluster.node(1)).await;
         let seq = http.share(&mut session, group, &file).await;
         downloads(cluster.node(3), &alice, group, seq, &file).await;
         recent.push((seq, file));
@@ -118,10 +122,12 @@ async fn files_move_to_a_bucket_to_another_and_back_to_the_disk() {
     let test = "files_move_to_a_bucket_to_another_and_back_to_the_disk";
     let Some(s3) = S3::start(test, dir.path(), &["one", "two"]).await else { return };
     let super::Alone { mut server, alice, mut session, group, http, _dir } = super::Alone::start("").await;
-    let (file, lost) = (File::random(MIB + 1), File::random(MIB + 2));
+    let file = File::random(MIB + 1);
+    let lost = File::random(MIB + 2);
     let seq = http.share(&mut session, group, &file).await;
     let lost_seq = http.share(&mut session, group, &lost).await;
-    let (one, two) = (s3.settings("one", 30), s3.settings("two", 30));
+    let one = s3.settings("one", 30);
+    let two = s3.settings("two", 30);
     let restart_with = |server: &mut Server, tables: String| {
         server.kill();
         configure(server.dir(), &format!("{SMALL_DISK}{tables}"));
@@ -132,7 +138,8 @@ async fn files_move_to_a_bucket_to_another_and_back_to_the_disk() {
     evicted(&server, group, &file).await;
     evicted(&server, group, &lost).await;
     // A forward takes the file from the bucket.
-    let (mut session, http) = (alice.connect(&server).await, Http::new(&server, &alice.token));
+    let mut session = alice.connect(&server).await;
+    let http = Http::new(&server, &alice.token);
     let other = session.group(2, "Other", &[]).await;
     assert_eq!(http.forward((group, seq), other, &file).await.status, 201);
     // The node notices an object that has disappeared.

@@ -46,7 +46,8 @@ async fn uploads_ended(node: &Server, person: &Person) {
 
 fn flip_a_bit(path: &Path) {
     use std::os::unix::fs::FileExt as _;
-    let (file, mut byte) = (std::fs::File::options().read(true).write(true).open(path).unwrap(), [0]);
+    let file = std::fs::File::options().read(true).write(true).open(path).unwrap();
+    let mut byte = [0];
     file.read_exact_at(&mut byte, 77).unwrap();
     file.write_all_at(&[byte[0] ^ 4], 77).unwrap();
 }
@@ -84,7 +85,9 @@ async fn a_file_survives_a_kill_during_its_upload_and_after_its_post() {
     let stored = answered("a part of the second request being stored", async || {
         if request.is_empty() || request.try_join_next().is_some() {
             let body = stream::iter([file.bytes.slice(MIB..2 * MIB)]).chain(stream::pending()).boxed();
-            let (one, path, offset) = (one.clone(), file.upload_path(group), MIB.to_string());
+            let one = one.clone();
+            let path = file.upload_path(group);
+            let offset = MIB.to_string();
             request
                 .spawn(async move { drop(one.send(Method::PATCH, &path, &[("upload-offset", &offset)], body).await) });
         }
@@ -113,8 +116,10 @@ async fn a_file_survives_a_kill_during_its_upload_and_after_its_post() {
 async fn a_node_that_returns_copies_each_file_once_and_keeps_no_part() {
     let dir = tempfile::tempdir().unwrap();
     let (mut cluster, alice) = start(dir.path()).await;
-    let (mut session, http) = (alice.connect(cluster.node(1)).await, Http::new(cluster.node(1), &alice.token));
-    let (group, files) = (session.group(1, "Files", &[]).await, [(); 4].map(|()| File::random(MIB / 2)));
+    let mut session = alice.connect(cluster.node(1)).await;
+    let http = Http::new(cluster.node(1), &alice.token);
+    let group = session.group(1, "Files", &[]).await;
+    let files = [(); 4].map(|()| File::random(MIB / 2));
     cluster.node_mut(3).kill();
     for file in &files {
         http.share(&mut session, group, file).await;
@@ -141,7 +146,8 @@ async fn rove_10_4_2_nodes_do_not_mend_a_false_upload_with_the_posted_file() {
     let dir = tempfile::tempdir().unwrap();
     let (cluster, alice) = start(dir.path()).await;
     let mut session = alice.connect(cluster.node(1)).await;
-    let (group, file) = (session.group(1, "Files", &[]).await, File::random(1_000));
+    let group = session.group(1, "Files", &[]).await;
+    let file = File::random(1_000);
     let nodes = [1, 2, 3].map(|node| Http::new(cluster.node(node), &alice.token));
     nodes[0].share(&mut session, group, &file).await;
     on_three_nodes(&cluster, group, &file).await;
@@ -160,10 +166,14 @@ async fn rove_10_4_2_nodes_do_not_mend_a_false_upload_with_the_posted_file() {
 async fn an_emptied_directory_and_a_flipped_bit_are_repaired() {
     let dir = tempfile::tempdir().unwrap();
     let (cluster, alice) = start(dir.path()).await;
-    let (one, two, three) = (cluster.node(1), cluster.node(2), cluster.node(3));
-    let (mut session, http) = (alice.connect(one).await, Http::new(one, &alice.token));
+    let one = cluster.node(1);
+    let two = cluster.node(2);
+    let three = cluster.node(3);
+    let mut session = alice.connect(one).await;
+    let http = Http::new(one, &alice.token);
     let group = session.group(1, "Files", &[]).await;
-    let (large, small) = (File::random(MIB + 1), File::random(100));
+    let large = File::random(MIB + 1);
+    let small = File::random(100);
     let seqs = (http.share(&mut session, group, &large).await, http.share(&mut session, group, &small).await);
     // The end of the first upload must not end a second one.
     for _ in 0..3 {
@@ -208,7 +218,9 @@ async fn an_emptied_directory_and_a_flipped_bit_are_repaired() {
 async fn a_node_counts_what_it_has_lost_and_deletes_what_is_not_posted() {
     let Alone { server, alice, mut session, group, http, _dir } =
         Alone::start("media = { repair_every_s = 1, hash_every_s = 1 }").await;
-    let (posted, old, recent) = (File::random(1_000), File::random(1_000), File::random(1_000));
+    let posted = File::random(1_000);
+    let old = File::random(1_000);
+    let recent = File::random(1_000);
     let seq = http.share(&mut session, group, &posted).await;
     uploads_ended(&server, &alice).await;
 
@@ -227,7 +239,8 @@ async fn a_node_counts_what_it_has_lost_and_deletes_what_is_not_posted() {
         std::fs::File::open(path).unwrap().set_modified(last_month).unwrap();
     };
     // A file of an unknown conversation shows that the data directory may be the wrong one.
-    let (orphan, foreign) = (path(&server, group, &old), path(&server, ConversationId([7; 16]), &old));
+    let orphan = path(&server, group, &old);
+    let foreign = path(&server, ConversationId([7; 16]), &old);
     for path in [&foreign, &orphan] {
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(server.dir().join("new"), &old.bytes).unwrap();
@@ -248,7 +261,8 @@ async fn a_node_counts_what_it_has_lost_and_deletes_what_is_not_posted() {
 async fn files_follow_the_votes_when_nodes_are_added_and_removed() {
     let dir = tempfile::tempdir().unwrap();
     let (mut cluster, alice) = start(dir.path()).await;
-    let (mut session, http) = (alice.connect(cluster.node(1)).await, Http::new(cluster.node(1), &alice.token));
+    let mut session = alice.connect(cluster.node(1)).await;
+    let http = Http::new(cluster.node(1), &alice.token);
     // With one group in each partition, every node lacks the vote for some group later.
     let shards = rove_core::cluster::placement::ShardMap::even(6);
     let mut groups = std::collections::BTreeMap::new();
@@ -279,7 +293,8 @@ async fn files_follow_the_votes_when_nodes_are_added_and_removed() {
     };
 
     // Node 4 serves all conversations, whether it votes or not.
-    let (mut session, http) = (alice.connect(cluster.node(4)).await, Http::new(cluster.node(4), &alice.token));
+    let mut session = alice.connect(cluster.node(4)).await;
+    let http = Http::new(cluster.node(4), &alice.token);
     let (source, source_seq, forwarded) = posted[0].clone();
     for (group, seq, file) in posted.clone() {
         on_its_voters(group, &file).await;
@@ -324,10 +339,13 @@ async fn a_large_file_is_copied_with_little_memory_while_a_node_hangs() {
     const SIZE: usize = 400 * MIB;
     let dir = tempfile::tempdir().unwrap();
     let (cluster, alice) = start(dir.path()).await;
-    let (mut session, http) = (alice.connect(cluster.node(1)).await, Http::new(cluster.node(1), &alice.token));
-    let (group, file) = (session.group(1, "Files", &[]).await, File::random(SIZE));
+    let mut session = alice.connect(cluster.node(1)).await;
+    let http = Http::new(cluster.node(1), &alice.token);
+    let group = session.group(1, "Files", &[]).await;
+    let file = File::random(SIZE);
     let peaks = || [1, 2, 3].map(|node| peak_mib(cluster.node(node)));
-    let (before, began) = (peaks(), Instant::now());
+    let before = peaks();
+    let began = Instant::now();
     http.upload_range(group, &file, 0..SIZE / 2).await;
     eprintln!("200 MiB with three nodes: {:?}", began.elapsed());
 

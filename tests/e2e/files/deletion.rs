@@ -113,7 +113,8 @@ async fn gone(dir: &Path, what: &str, text: &str) {
 async fn deleted_files_and_their_keys_leave_the_disks_of_all_nodes() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = Cluster::start_with(dir.path(), 3, "flush_s = 1\nerase_within_s = 16\n");
-    let (mut alice, mut bob) = (Member::new(cluster.node(1), "alice").await, Member::new(cluster.node(2), "bob").await);
+    let mut alice = Member::new(cluster.node(1), "alice").await;
+    let mut bob = Member::new(cluster.node(2), "bob").await;
     let group = alice.create_group(&bob).await;
     let [kept, picture, deleted, expired, erased, old_picture, avatar, old_avatar] = [(); 8].map(|()| Canary::new());
     let kept_at = alice.send(group, &kept.file, kept.message()).await;
@@ -164,8 +165,10 @@ async fn deleted_files_and_their_keys_leave_the_disks_of_all_nodes() {
 async fn rove_10_4_2_a_hash_neither_gives_a_file_nor_brings_it_back() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
-    let (mut alice, mut bob) = (Member::new(&server, "alice").await, Member::new(&server, "bob").await);
-    let (mut carol, canary) = (Member::new(&server, "carol").await, Canary::new());
+    let mut alice = Member::new(&server, "alice").await;
+    let mut bob = Member::new(&server, "bob").await;
+    let mut carol = Member::new(&server, "carol").await;
+    let canary = Canary::new();
     let group = alice.create_group(&bob).await;
     let seq = bob.send(group, &canary.file, canary.message()).await;
     let changes = vec![MemberChange { account: carol.person.account(), role: Role::Admin }].into();
@@ -188,7 +191,8 @@ fn encrypted(key: FileKey, plain: &[u8]) -> File {
     let key = LessSafeKey::new(UnboundKey::new(&AES_256_GCM, &key.0).unwrap());
     let count = segments::count(plain.len() as u64);
     let seal = |(index, segment): (u64, &[u8])| {
-        let (mut bytes, nonce) = (segment.to_vec(), segments::nonce(index, index + 1 == count));
+        let mut bytes = segment.to_vec();
+        let nonce = segments::nonce(index, index + 1 == count);
         key.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::empty(), &mut bytes).unwrap();
         bytes
     };
@@ -197,17 +201,22 @@ fn encrypted(key: FileKey, plain: &[u8]) -> File {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_operator_gets_a_deleted_file_until_its_report_is_closed() {
-    let (dir, evidence) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let evidence = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
-    let (mut alice, mut bob) = (Member::new(&server, "alice").await, Member::new(&server, "bob").await);
+    let mut alice = Member::new(&server, "alice").await;
+    let mut bob = Member::new(&server, "bob").await;
     let group = alice.create_group(&bob).await;
-    let (plain, key) = (File::random(150_000).bytes, FileKey([7; 32]));
-    let (file, name) = (encrypted(key, &plain), "../../name".to_owned());
+    let plain = File::random(150_000).bytes;
+    let key = FileKey([7; 32]);
+    let file = encrypted(key, &plain);
+    let name = "../../name".to_owned();
     let info = FileInfo { key, name, preview_size: 1_000, size: 149_000, ..FileInfo::default() };
     let seq = bob.send(group, &file, message(&file, info)).await;
     let other = Canary::new();
     let other_at = bob.send(group, &other.file, other.message()).await;
-    let (account, events) = (bob.person.account(), vec![EventRef { seq }].into());
+    let account = bob.person.account();
+    let events = vec![EventRef { seq }].into();
     let report = Report { conversation: group, account, events, reason: ReportReason::Spam, comment: String::new() };
     alice.call(Call::Report, &report).await;
     bob.session.delete(group, seq).await;
@@ -216,7 +225,8 @@ async fn an_operator_gets_a_deleted_file_until_its_report_is_closed() {
     gone(dir.path(), "the file without a report", &other.content).await;
 
     let list: Value = serde_json::from_str(&admin(&server, &["report", "list", "--json"]).unwrap()).unwrap();
-    let (number, reported) = (list["reports"][0]["report"].to_string(), &list["reports"][0]["messages"][0]);
+    let number = list["reports"][0]["report"].to_string();
+    let reported = &list["reports"][0]["messages"][0];
     assert_eq!([&reported["text"], &reported["files"][0]["name"]], ["look", "../../name"]);
     let save = ["report", "save", &number, evidence.path().to_str().unwrap()];
     admin(&server, &save).unwrap();

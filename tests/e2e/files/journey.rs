@@ -19,9 +19,11 @@ const PIECE: u64 = 4 << 20;
 /// be more.
 async fn upload_with_interruptions(size: usize) {
     let mut world = World::start().await;
-    let (data, path) = (content(size), world.dir.path().join("film"));
+    let data = content(size);
+    let path = world.dir.path().join("film");
     std::fs::write(&path, &data).unwrap();
-    let (before, size) = (world.relay.budget.passed(), size as u64);
+    let before = world.relay.budget.passed();
+    let size = size as u64;
     world.relay.budget.allow(size / 7);
     let sent = world.alice.send_files(vec![Attachment::from_path(&path)], "", PostOptions::default());
     let item = sent.await.unwrap().item();
@@ -74,7 +76,8 @@ async fn latencies(conversation: &Conversation, mut goes_on: impl AsyncFnMut(usi
 
 async fn measure(link: &str, alice: &Conversation, bytes: usize) {
     eprintln!("{link}, at rest: {}", latencies(alice, async |texts| texts < 100).await);
-    let (upload, start) = (send(alice, &content(bytes)).await.item(), Instant::now());
+    let upload = send(alice, &content(bytes)).await.item();
+    let start = Instant::now();
     let is_uploading =
         async |_| alice.items(0).await.unwrap().iter().any(|item| item.id == upload && item.seq.is_none());
     let figures = latencies(alice, is_uploading).await;

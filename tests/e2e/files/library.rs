@@ -106,7 +106,8 @@ pub(super) async fn received(conversation: &Conversation, seq: Seq) -> TimelineI
 #[tokio::test(flavor = "multi_thread")]
 async fn a_picture_and_files_arrive_with_their_caption() {
     let World { alice, bob, dir, .. } = &World::start().await;
-    let (data, path) = (content(200_000), dir.path().join("plan.pdf"));
+    let data = content(200_000);
+    let path = dir.path().join("plan.pdf");
     std::fs::write(&path, &data).unwrap();
     let voice = MediaDetails { kind: Some(FileKind::Voice), duration_ms: 900, ..MediaDetails::default() };
     let files = vec![
@@ -147,7 +148,9 @@ async fn a_picture_and_files_arrive_with_their_caption() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_forwarded_file_is_not_uploaded_and_outlives_the_original() {
     let world = World::start().await;
-    let (alice, bob, data) = (&world.alice, &world.bob, content(1 << 20));
+    let alice = &world.alice;
+    let bob = &world.bob;
+    let data = content(1 << 20);
     let (other, other_for_bob) = group(alice.client(), bob.client()).await;
     let seq = posted(send(alice, &data).await).await;
     let item = received(alice, seq).await.id;
@@ -168,7 +171,8 @@ async fn a_forwarded_file_is_not_uploaded_and_outlives_the_original() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_text_overtakes_an_upload_which_can_be_read_and_cancelled() {
     let world = World::start().await;
-    let (alice, data) = (&world.alice, content(2 << 20));
+    let alice = &world.alice;
+    let data = content(2 << 20);
     world.relay.budget.allow(1 << 20);
     let handle = send(alice, &data).await;
     within_patience("the end of the allowed bytes", world.relay.budget.stuck()).await;
@@ -214,13 +218,15 @@ async fn a_restored_store_refuses_its_file_and_a_log_out_leaves_none() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_download_resumes_and_has_its_name_only_when_it_is_complete() {
     let world = World::start().await;
-    let (alice, data) = (&world.alice, content(5 << 20));
+    let alice = &world.alice;
+    let data = content(5 << 20);
     let seq = posted(send(&world.bob, &data).await).await;
     received(alice, seq).await;
     let downloads = tempfile::tempdir().unwrap();
     let to = downloads.path().join("saved");
 
-    let (before, done) = (world.relay.budget.passed(), tokio::sync::watch::Sender::new(0));
+    let before = world.relay.budget.passed();
+    let done = tokio::sync::watch::Sender::new(0);
     world.relay.budget.allow(2 << 20);
     let change_network = async {
         within_patience("the end of the allowed bytes", world.relay.budget.stuck()).await;
@@ -250,7 +256,8 @@ async fn a_download_resumes_and_has_its_name_only_when_it_is_complete() {
 #[tokio::test(flavor = "multi_thread")]
 async fn avatars_and_the_picture_of_a_group_are_set_replaced_and_removed() {
     let world = World::start().await;
-    let (alice, bob) = (&world.alice, &world.bob);
+    let alice = &world.alice;
+    let bob = &world.bob;
     let account = alice.client().account();
     for wanted in [Some(RED), Some(BLUE), None] {
         alice.client().set_avatar(wanted.map(gif)).await.unwrap();

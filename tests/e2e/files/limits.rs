@@ -17,14 +17,16 @@ async fn refused(alone: &Alone, limit: &str) -> u64 {
 #[tokio::test(flavor = "multi_thread")]
 async fn rove_10_3_4_the_announced_limits_refuse_an_upload_at_its_start() {
     let mut alone = Alone::start("\n[media]\nmax_file_mib = 2\nunposted_mib = 3\naccount_mib = 3\n").await;
-    let (http, group) = (alone.http.clone(), alone.group);
+    let http = alone.http.clone();
+    let group = alone.group;
     let limits = &http.get("/v1/discovery", &[]).await.json()["files"];
     let announced = ["file_bytes", "unposted_bytes", "stored_bytes"].map(|name| limits[name].as_u64().unwrap() >> 20);
     assert_eq!(announced, [2, 3, 3]);
 
     let begin = async |file: &File| http.piece(group, file, 0..1).await.outcome();
     assert_eq!(begin(&File::random(2 * MIB + 1)).await, "413 BodyTooLarge");
-    let (first, second) = (File::random(2 * MIB), File::random(2 * MIB));
+    let first = File::random(2 * MIB);
+    let second = File::random(2 * MIB);
     assert_eq!(begin(&first).await, "204");
     assert_eq!(begin(&second).await, "413 LimitExceeded");
     let seq = http.share(&mut alone.session, group, &first).await;
@@ -41,10 +43,14 @@ async fn rove_10_3_4_the_announced_limits_refuse_an_upload_at_its_start() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_upload_that_holds_back_its_first_byte_does_not_escape_the_limit() {
     let alone = Alone::start("\n[media]\nunposted_mib = 1\n").await;
-    let (http, group) = (&alone.http, alone.group);
-    let (late, other) = (File::random(MIB), File::random(MIB));
-    let (path, length) = (late.upload_path(group), MIB.to_string());
-    let (fields, (sender, body)) = ([("upload-length", length.as_str())], futures::channel::mpsc::unbounded());
+    let http = &alone.http;
+    let group = alone.group;
+    let late = File::random(MIB);
+    let other = File::random(MIB);
+    let path = late.upload_path(group);
+    let length = MIB.to_string();
+    let fields = [("upload-length", length.as_str())];
+    let (sender, body) = futures::channel::mpsc::unbounded();
     let (answer, ()) = tokio::join!(http.send(Method::PUT, &path, &fields, body.boxed()), async {
         // These requests usually leave the first one the time to pass its checks.
         for _ in 0..5 {
@@ -85,7 +91,8 @@ async fn rove_10_3_3_a_newer_request_takes_the_place_of_one_that_hangs() {
     let alone = Alone::start("\n[media]\nuploads_per_account = 1\n").await;
     let group = alone.group;
     for http in VERSIONS.map(|version| alone.http.over(version)) {
-        let (file, other) = (File::random(1_000), File::random(1_000));
+        let file = File::random(1_000);
+        let other = File::random(1_000);
         let (_body, hanging) = http.hang(group, &file).await;
         let refused = http.try_call(Method::PUT, &other.upload_path(group), &[], other.bytes.clone()).await;
         assert_eq!(refused.unwrap().outcome(), "503 Busy");
@@ -99,7 +106,8 @@ async fn rove_10_3_3_a_newer_request_takes_the_place_of_one_that_hangs() {
 async fn rove_10_5_4_running_transfers_end_when_their_device_is_revoked() {
     let mut alone = Alone::start("").await;
     // More than the buffers of a download.
-    let (group, large) = (alone.group, File::random(16 * MIB));
+    let group = alone.group;
+    let large = File::random(16 * MIB);
     let path = large.download_path(group, alone.http.share(&mut alone.session, group, &large).await);
     let get = async |http: &Http| http.send(Method::GET, &path, &[], futures::stream::empty().boxed()).await.unwrap();
     let other_device = get(&alone.http).await;
@@ -126,7 +134,8 @@ async fn rove_10_5_4_running_transfers_end_when_their_device_is_revoked() {
 #[ignore = "waits for the real time limit of 30 s"]
 async fn slow_uploads_and_unread_downloads_lose_their_places() {
     let mut alone = Alone::start("\n[media]\ndownloads_per_account = 3\n").await;
-    let (group, large) = (alone.group, File::random(16 * MIB));
+    let group = alone.group;
+    let large = File::random(16 * MIB);
     let seq = alone.http.share(&mut alone.session, group, &large).await;
     let path = large.download_path(group, seq);
     let mut slow = Vec::new();

@@ -35,7 +35,8 @@ fn memory(server: &Server) -> u64 {
 
 /// Sends the first `mib` of a file in one request.
 async fn upload(http: &Http, group: ConversationId, file: FileRef, block: &Bytes, mib: usize) {
-    let (path, length) = (format!("/v1/uploads/{group}/{}", file.sha256), file.size.to_string());
+    let path = format!("/v1/uploads/{group}/{}", file.sha256);
+    let length = file.size.to_string();
     let body = futures::stream::repeat(block.clone()).take(mib).boxed();
     let answer =
         http.send(Method::PUT, &path, &[("upload-length", &length)], body).await.unwrap().whole().await.unwrap();
@@ -44,7 +45,8 @@ async fn upload(http: &Http, group: ConversationId, file: FileRef, block: &Bytes
 
 /// Reads at least the first `mib` of a file, and compares them.
 async fn read(download: &mut Streamed, block: &Bytes, mib: usize) {
-    let (twice, mut offset) = ([&block[..], block].concat(), 0);
+    let twice = [&block[..], block].concat();
+    let mut offset = 0;
     while offset < mib << 20 {
         let part = download.body.try_next().await.unwrap().expect("more bytes");
         assert!(twice[offset % block.len()..].starts_with(&part), "other bytes at {offset}");
@@ -55,7 +57,9 @@ async fn read(download: &mut Streamed, block: &Bytes, mib: usize) {
 async fn memory_stays_flat(Load { transfers, size, stop, whole }: Load) {
     let places = format!("uploads_per_account = {transfers}\ndownloads_per_account = {transfers}");
     let mut alone = Alone::start(&format!("\n[media]\n{places}\nunposted_mib = 200000\naccount_mib = 200000\n")).await;
-    let (group, block, began) = (alone.group, File::random(1 << 20).bytes, Instant::now());
+    let group = alone.group;
+    let block = File::random(1 << 20).bytes;
+    let began = Instant::now();
     let mut hash = Context::new(&SHA256);
     (0..size).for_each(|_| hash.update(&block));
     let file = FileRef { sha256: FileHash(hash.finish().as_ref().try_into().unwrap()), size: size as u64 * MIB };
@@ -89,7 +93,8 @@ async fn memory_stays_flat(Load { transfers, size, stop, whole }: Load) {
         _ = work => {}
         () = sampling => {}
     }
-    let (before, peak) = (samples[0], *samples.iter().max().unwrap());
+    let before = samples[0];
+    let peak = *samples.iter().max().unwrap();
     let course: Vec<_> = samples.chunks(samples.len().div_ceil(20)).filter_map(|part| part.iter().max()).collect();
     eprintln!("memory in MiB during {:?}: {before} before, then {course:?}", began.elapsed());
     // An upload and a download together need about 2 MiB. The rest is for caches and the allocator.

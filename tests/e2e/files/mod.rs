@@ -57,7 +57,8 @@ impl Alone {
         let server = tokio::task::block_in_place(|| Server::start_with(dir.path(), keys));
         let alice = Person::sign_up(&server, "alice").await;
         let mut session = alice.connect(&server).await;
-        let (group, http) = (session.group(1, "Files", &[]).await, Http::new(&server, &alice.token));
+        let group = session.group(1, "Files", &[]).await;
+        let http = Http::new(&server, &alice.token);
         assert_eq!(http.progress(group, &File::random(1)).await.status, 404);
         Self { server, alice, session, group, http, _dir: dir }
     }
@@ -109,7 +110,8 @@ impl Http {
 
     /// Sends a range of a file. If an attempt has stored a part of it, the answer is 409.
     pub(crate) async fn piece(&self, conversation: ConversationId, file: &File, range: Range<usize>) -> Answer {
-        let (offset, length) = (range.start.to_string(), file.bytes.len().to_string());
+        let offset = range.start.to_string();
+        let length = file.bytes.len().to_string();
         let complete = if range.end == file.bytes.len() { "?1" } else { "?0" };
         let fields = [
             ("content-type", "application/partial-upload"),
@@ -144,7 +146,9 @@ impl Http {
     ) -> (UnboundedSender<Bytes>, impl Future<Output = Option<u16>> + use<>) {
         let (sender, body) = unbounded();
         sender.unbounded_send(file.bytes.slice(..1)).unwrap();
-        let (http, path, length) = (self.clone(), file.upload_path(conversation), file.bytes.len().to_string());
+        let http = self.clone();
+        let path = file.upload_path(conversation);
+        let length = file.bytes.len().to_string();
         let mut request = JoinSet::new();
         request.spawn(async move {
             Some(http.send(Method::PUT, &path, &[("upload-length", &length)], body.boxed()).await.ok()?.status)

@@ -47,13 +47,15 @@ async fn serve(bucket: Arc<Mutex<Bucket>>, mut stream: TcpStream) -> Option<()> 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn refused_requests_to_the_bucket_do_not_stop_the_other_work() {
-    let (listener, bucket) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), Arc::new(Mutex::new(Bucket::default())));
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let bucket = Arc::new(Mutex::new(Bucket::default()));
     let tables = format!(
         "\n[media]\nkeep_local_mib = 1\nkeep_local_s = 1\n[media.bucket]\nurl = \"s3://one/chat\"\n\
          options = {{ endpoint = \"http://{}\", allow_http = \"true\", skip_signature = \"true\" }}\n",
         listener.local_addr().unwrap()
     );
-    let (mut store, served) = (JoinSet::new(), bucket.clone());
+    let mut store = JoinSet::new();
+    let served = bucket.clone();
     store.spawn(async move {
         let mut connections = JoinSet::new();
         while let Ok((stream, _)) = listener.accept().await {
@@ -74,7 +76,8 @@ async fn refused_requests_to_the_bucket_do_not_stop_the_other_work() {
     until("the deletion of an object", async || !has(&first)).await;
 
     // The node may not delete any object, and may not write one of them.
-    let (refused, later) = (File::random(100), File::random((1 << 20) + 1));
+    let refused = File::random(100);
+    let later = File::random((1 << 20) + 1);
     bucket.lock().unwrap().refused = vec!["DELETE".to_owned(), refused.sha256.to_string()];
     for (seq, _) in &posted {
         session.delete(*group, *seq).await;

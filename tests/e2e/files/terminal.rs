@@ -33,7 +33,9 @@ async fn a_script_sends_lists_downloads_and_forwards_files() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
     let [alice, bob] = alice_and_bob(&server, dir.path());
-    let (picture, log, saved) = (write_picture(dir.path()), dir.path().join(".\x1b[2Jlog"), dir.path().join("saved"));
+    let picture = write_picture(dir.path());
+    let log = dir.path().join(".\x1b[2Jlog");
+    let saved = dir.path().join("saved");
     let bytes = write_log(&log);
     let seq = alice.posts(&format!("send bob --file {} --file {} our trip", picture.display(), log.display()));
 
@@ -84,7 +86,8 @@ async fn a_video_loses_its_location_or_needs_consent() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
     let [alice, bob] = alice_and_bob(&server, dir.path());
-    let (path, video) = (dir.path().join("a.mov"), b"\0\0\0\x1dmoov\0\0\0\x15udta\0\0\0\x0dlociParis\0\0\0\x08mdat");
+    let path = dir.path().join("a.mov");
+    let video = b"\0\0\0\x1dmoov\0\0\0\x15udta\0\0\0\x0dlociParis\0\0\0\x08mdat";
     for (bytes, flag, expected) in
         [(&video[..], "", (false, false)), (&video[1..], " --yes", (true, true)), (video, " --as-file", (true, false))]
     {
@@ -109,7 +112,8 @@ async fn rove_10_7_11_files_above_a_limit_are_refused_without_a_copy() {
         fs::File::options().write(true).create(true).truncate(false).open(path).unwrap().set_len(size).unwrap();
         format!(" --file {}", path.display())
     };
-    let (large, half) = (with_size(&dir.path().join("large"), 3 << 20), with_size(&dir.path().join("half"), 2_000_000));
+    let large = with_size(&dir.path().join("large"), 3 << 20);
+    let half = with_size(&dir.path().join("half"), 2_000_000);
     alice.fails(&format!("send alice{half}{large}"), 5, "large is larger than this server's limit of 2 MiB");
     alice.fails(&format!("send alice{half}{half}"), 5, "together are larger than this server's limit of 3 MiB");
     let outgoing = dir.path().join("alice/rove.db.files/outgoing");
@@ -126,7 +130,8 @@ async fn a_repeated_command_continues_its_message_and_sends_it_once() {
     let mut server = Server::start(dir.path());
     let [alice, bob] = alice_and_bob(&server, dir.path());
     let log = dir.path().join("build.log");
-    let (bytes, send) = (write_log(&log), format!("send bob --file {}", log.display()));
+    let bytes = write_log(&log);
+    let send = format!("send bob --file {}", log.display());
     server.kill();
     alice.fails(&format!("{send} --timeout 0"), 4, "repeat the command");
     server.restart();

@@ -13,7 +13,8 @@ async fn rove_10_3_1_an_upload_continues_over_every_version_of_http() {
     let group = alone.group;
     for version in VERSIONS {
         // More than all windows.
-        let (http, file) = (alone.http.over(version), File::random(1_500_000));
+        let http = alone.http.over(version);
+        let file = File::random(1_500_000);
         assert_eq!(http.progress(group, &file).await.status, 404);
         let first = http.piece(group, &file, 0..100).await;
         assert_eq!((first.status, first.offset(), first.field("upload-complete")), (204, Some(100), "?0"));
@@ -22,7 +23,8 @@ async fn rove_10_3_1_an_upload_continues_over_every_version_of_http() {
 
         // The rest comes in small frames, and with neither of the two lengths.
         let parts: Vec<_> = file.bytes[100..].chunks(1_000).map(Bytes::copy_from_slice).collect();
-        let (path, parts) = (file.upload_path(group), futures::stream::iter(parts).boxed());
+        let path = file.upload_path(group);
+        let parts = futures::stream::iter(parts).boxed();
         let last = http.send(Method::PATCH, &path, &[("upload-offset", "100")], parts).await.unwrap();
         let last = last.whole().await.unwrap();
         assert_eq!((last.status, last.offset(), last.field("upload-complete")), (201, Some(1_500_000), "?1"));
@@ -38,7 +40,8 @@ async fn rove_10_3_2_wrong_offsets_sizes_and_hashes_store_nothing() {
     let alone = Alone::start("").await;
     let group = alone.group;
     for version in VERSIONS {
-        let (http, file) = (alone.http.over(version), File::random(1_000));
+        let http = alone.http.over(version);
+        let file = File::random(1_000);
         let path = file.upload_path(group);
         assert_eq!(http.piece(group, &file, 500..600).await.offset(), Some(0), "the upload is unknown");
         http.upload_range(group, &file, 0..400).await;
@@ -84,7 +87,8 @@ async fn rove_10_5_2_a_file_has_ranges_and_no_browser_runs_it() {
     let mut alone = Alone::start("").await;
     let file = File::of([&b"<script>alert(1)</script>"[..], &File::random(599_975).bytes].concat());
     let seq = alone.http.share(&mut alone.session, alone.group, &file).await;
-    let (path, tag) = (file.download_path(alone.group, seq), format!("\"{}\"", file.sha256));
+    let path = file.download_path(alone.group, seq);
+    let tag = format!("\"{}\"", file.sha256);
     for http in VERSIONS.map(|version| alone.http.over(version)) {
         for (method, length) in [(Method::GET, 600_000), (Method::HEAD, 0)] {
             let answer = http.call(method, &path, &[], Bytes::new()).await;

@@ -59,7 +59,8 @@ async fn a_telegram_chat_arrives_with_its_thread_and_its_file() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_later_export_of_whatsapp_adds_only_its_new_messages() {
-    let (dir, export) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let export = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
     let reader = sign_up(&server, "reader").await;
     assert_eq!(
@@ -84,7 +85,8 @@ async fn a_later_export_of_whatsapp_adds_only_its_new_messages() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_in_an_old_encoding_is_refused_until_a_flag_names_it() {
-    let (dir, logs) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let logs = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
     let reader = sign_up(&server, "reader").await;
     std::fs::write(logs.path().join("#dock.log"), b"--- Log opened Fri May 31 09:58:00 2024\n10:00 <@ines> \xb3ad\n")
@@ -98,7 +100,8 @@ async fn a_log_in_an_old_encoding_is_refused_until_a_flag_names_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_format_guesses_the_zone_of_a_local_time() {
-    let (dir, exports) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let exports = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
     let reader = sign_up(&server, "reader").await;
     let telegram = r#"{"name": "Old", "type": "private_group", "id": 7, "messages": [
@@ -122,7 +125,8 @@ async fn no_format_guesses_the_zone_of_a_local_time() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_file_that_only_lies_beside_a_chat_is_not_published() {
-    let (dir, downloads) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let downloads = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
     sign_up(&server, "reader").await;
     let chat = downloads.path().join("WhatsApp Chat with Boat.txt");
@@ -139,7 +143,8 @@ async fn a_file_that_only_lies_beside_a_chat_is_not_published() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_photo_loses_its_location_and_one_that_may_keep_it_needs_a_flag() {
     const PLACE: &[u8] = b"52.5163N 13.3777E";
-    let (dir, export) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let export = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
     let reader = sign_up(&server, "reader").await;
     let plain = std::fs::read(rove_tests::files::write_picture(dir.path())).unwrap();

@@ -56,8 +56,10 @@ async fn posts(client: &Client, title: &str, head: u64) -> Vec<Event> {
 async fn a_slack_export_reaches_its_people_and_no_stranger() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = Cluster::start(dir.path());
-    let (node, export) = (cluster.node(1), sample("slack"));
-    let (stranger, bob) = (sign_up(node, "ada").await, sign_up(cluster.node(2), "bob").await);
+    let node = cluster.node(1);
+    let export = sample("slack");
+    let stranger = sign_up(node, "ada").await;
+    let bob = sign_up(cluster.node(2), "bob").await;
     assert!(import(node, &["slack", &export]).unwrap_err().contains(": ada,bob\n"));
     import(node, &["slack", &export, "--rename-taken", "--dry-run"]).unwrap();
     assert!(admin(node, &["account", "show", "cy"]).is_err());
@@ -66,7 +68,8 @@ async fn a_slack_export_reaches_its_people_and_no_stranger() {
     assert!(import(node, &["slack", &export, "--same", "ada"]).unwrap_err().contains("ada-2"));
 
     assert!(Client::log_in(&node.address(), "cy", PASSWORD, Options::new(StoreLocation::Memory)).await.is_err());
-    let (ada, cy) = (take_over(cluster.node(3), "ada-2").await, take_over(node, "cy").await);
+    let ada = take_over(cluster.node(3), "ada-2").await;
+    let cy = take_over(node, "cy").await;
     let general = posts(&ada, "general", 5).await;
     let [root, reaction, reply, _] = &general[..] else { panic!("{general:?}") };
     assert_eq!(root.body, "@ada-2 fish & chips? 🎉");
@@ -162,7 +165,8 @@ async fn real_irc_logs_are_imported_once() {
 async fn a_very_long_text_is_imported_in_pieces() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
-    let (text, export) = ("€".repeat(50_000), dir.path().join("import.jsonl"));
+    let text = "€".repeat(50_000);
+    let export = dir.path().join("import.jsonl");
     let post = json!({ "channel_members": ["ada", "ada"], "user": "ada", "message": text, "create_at": 1 });
     let lines = [json!({ "type": "version", "version": 1 }), json!({ "type": "direct_post", "direct_post": post })];
     std::fs::write(&export, lines.map(|line| line.to_string()).join("\n")).unwrap();
@@ -173,10 +177,12 @@ async fn a_very_long_text_is_imported_in_pieces() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn attached_files_are_encrypted_and_outlive_the_importing_node() {
-    let (dir, export) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let export = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start_with(dir.path(), 3, "\n[media]\nmax_file_mib = 3\n");
     let alice = sign_up(cluster.node(3), "alice").await;
-    let (chunks, too_large) = (content(2_500_000), content(3 << 20));
+    let chunks = content(2_500_000);
+    let too_large = content(3 << 20);
     let stored = [("a.gif", &b"GIF89a canary"[..]), ("b.bin", &chunks), ("empty", b""), ("large", &too_large)];
     std::fs::create_dir(export.path().join("data")).unwrap();
     for (name, bytes) in stored {
@@ -224,7 +230,8 @@ async fn attached_files_are_encrypted_and_outlive_the_importing_node() {
 /// The first release gave all messages of a bot to one account, which had the bot's first name.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_names_of_a_bot_get_accounts_only_for_new_messages() {
-    let (dir, export) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let export = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
     let write = |name: &str, list: Value| std::fs::write(export.path().join(name), list.to_string()).unwrap();
     std::fs::create_dir(export.path().join("dock")).unwrap();
@@ -261,11 +268,13 @@ fn rendered_texts_show_their_characters_in_their_styles() {
         letters.map(|letter| (if letter == 'ˋ' { '`' } else { letter }, marks)).collect()
     };
     for _ in 0..20_000 {
-        let (mut text, mut expected) = (Text::default(), Vec::new());
+        let mut text = Text::default();
+        let mut expected = Vec::new();
         for _ in 0..dice(6) {
             let words: String = (0..=dice(4)).map(|_| parts[dice(parts.len())]).collect();
             let marks @ [bold, italic, struck] = [0; 3].map(|_| dice(3) == 0);
-            let (style, is_code) = (Style { bold, italic, struck, quote: dice(9) == 0 }, dice(6) == 0);
+            let style = Style { bold, italic, struck, quote: dice(9) == 0 };
+            let is_code = dice(6) == 0;
             if is_code {
                 text.code(&words, style);
             } else {

@@ -48,7 +48,8 @@ async fn receive(side: &Conversation, head: Seq) {
 
 /// Holds a conversation, and checks the logs of both people. Returns their unread numbers.
 async fn talk(sides: &[Conversation; 2], messages: &[(usize, String)]) -> [u64; 2] {
-    let (mut head, mut unread) = (Seq(1), [0; 2]);
+    let mut head = Seq(1);
+    let mut unread = [0; 2];
     for (number, turn) in messages.chunk_by(|one, next| one.0 == next.0).enumerate() {
         let author = turn[0].0;
         receive(&sides[author], head).await;
@@ -94,7 +95,8 @@ async fn run(dialogues: Vec<Dialogue>) {
     // Finished conversations stay open, so that they compete for streams.
     let opening = dialogues.iter().map(|dialogue| open(dialogue.people.each_ref().map(|handle| &clients[handle])));
     let opened: Vec<_> = futures::stream::iter(opening).buffered(limits::REQUESTS_IN_FLIGHT).collect().await;
-    let (started, mut talks) = (Instant::now(), JoinSet::new());
+    let started = Instant::now();
+    let mut talks = JoinSet::new();
     for (Dialogue { messages, .. }, sides) in dialogues.into_iter().zip(opened.iter().cloned()) {
         talks.spawn(async move { (talk(&sides, &messages).await, sides, Seq(messages.len() as u64 + 1)) });
     }
@@ -113,7 +115,8 @@ async fn run(dialogues: Vec<Dialogue>) {
         wait_for_list(client, &lists[&client.account()]).await;
     }
     for (handle, node) in people.iter().step_by(NEW_DEVICE_EVERY).zip(cluster.ids().cycle().skip(1)) {
-        let (address, options) = (cluster.address(node), Options::new(StoreLocation::Memory));
+        let address = cluster.address(node);
+        let options = Options::new(StoreLocation::Memory);
         let device = within_patience("a log-in", Client::log_in(&address, handle, PASSWORD, options)).await.unwrap();
         wait_for_list(&device, &lists[&device.account()]).await;
     }

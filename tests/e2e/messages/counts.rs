@@ -149,12 +149,14 @@ async fn an_open_conversation_and_a_new_device_agree_after_edits() {
     let server = Server::start(dir.path());
     let (alice, bob) = tokio::join!(sign_up(&server, "alice"), sign_up(&server, "bob"));
     let id = alice.create_group("Crew", &[bob.account()]).await.unwrap();
-    let (of_alice, of_bob) = (alice.open_conversation(id).await.unwrap(), bob.open_conversation(id).await.unwrap());
+    let of_alice = alice.open_conversation(id).await.unwrap();
+    let of_bob = bob.open_conversation(id).await.unwrap();
     of_alice.change_settings(&[SettingChange::Topic("sailing".to_owned())]).await.unwrap();
     let question = say(&of_bob, "lunch?").await;
     wait_for_events(&of_alice, question).await;
     of_alice.reply(question, "yes").await.unwrap();
-    let (plain, gone) = (say(&of_alice, "at one").await, say(&of_alice, "@bob oops").await);
+    let plain = say(&of_alice, "at one").await;
+    let gone = say(&of_alice, "@bob oops").await;
     wait_for_events(&of_alice, gone).await;
     of_alice.edit(question.next(), "no").await.unwrap();
     of_alice.edit(plain, "at one, @bob").await.unwrap();
@@ -180,7 +182,8 @@ fn lists_show_a_last_message_that_is_too_long_for_an_inbox_entry() {
     nila.posts("send #Crew short");
     assert_eq!([&phone, &otto].map(last), [json!(["short"]), json!(["short"])]);
 
-    let (long, edited) = ("a".repeat(2_000), "b".repeat(2_000));
+    let long = "a".repeat(2_000);
+    let edited = "b".repeat(2_000);
     let seq = nila.posts(&format!("send #Crew {long}"));
     assert_eq!([&phone, &otto].map(last), [json!([long]), json!([long])]);
 

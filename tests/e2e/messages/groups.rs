@@ -37,7 +37,8 @@ async fn settings_reach_a_member_and_survive_a_restart_offline() {
     let store = StoreLocation::File(dir.path().join("bob.db"));
     let bob = sign_up_with(&server, "bob", store.clone()).await;
     let group = group_of_alice(&server, &[&bob]).await;
-    let (id, menu) = (group.id(), say(&group, "the menu").await);
+    let id = group.id();
+    let menu = say(&group, "the menu").await;
     let at_bob = bob.open_conversation(id).await.unwrap();
     assert_eq!(at_bob.pin(menu).await.unwrap_err().code(), ErrorCode::Forbidden);
     let changes = [SettingChange::Title("Dinner".into()), SettingChange::Right(Right::Edit, Some(Role::Member))];
@@ -118,7 +119,8 @@ async fn an_admin_approves_one_stranger_and_declines_another() {
     let server = Server::builder(dir.path()).variable("ROVE_ACCOUNTS_CONSENT", "ask").start();
     let (bob, carla) = tokio::join!(sign_up(&server, "bob"), sign_up(&server, "carla"));
     let group = group_of_alice(&server, &[]).await;
-    let (alice, id) = (group.client(), group.id());
+    let alice = group.client();
+    let id = group.id();
     let link = group.create_link(LinkOptions { approval: true, ..LinkOptions::default() }).await.unwrap();
     for asker in [&bob, &carla] {
         assert!(asker.join(&link).await.unwrap().asked);

@@ -26,7 +26,8 @@ fn text(path: &Path) -> &str {
 
 /// Writes a backup of the server into `dir`.
 pub(crate) fn back_up(server: &Server, dir: &Path) {
-    let (config, backups) = (server.dir().join("rove.toml"), dir.join("backups"));
+    let config = server.dir().join("rove.toml");
+    let backups = dir.join("backups");
     block_in_place(|| {
         run(&["backup", "init", text(&backups), "--config", text(&config)]);
         run(&["backup", "run", "--config", text(&config)]);
@@ -40,7 +41,9 @@ pub(crate) fn restore(server: &mut Server, dir: &Path) {
 
 /// Destroys the node, and restores the backup in `dir` at the same address.
 pub(crate) fn restore_with(server: &mut Server, dir: &Path, flags: &[&str]) {
-    let (home, backups, key) = (server.dir().to_owned(), dir.join("backups"), dir.join("backup.key"));
+    let home = server.dir().to_owned();
+    let backups = dir.join("backups");
+    let key = dir.join("backup.key");
     block_in_place(|| {
         server.kill();
         std::fs::rename(home.join("backup.key"), &key).unwrap();

@@ -126,7 +126,8 @@ async fn an_import_shares_its_messages_only_if_the_operator_says_so() {
     let log = dir.path().join("dock.log");
     std::fs::write(&log, "--- Log opened Fri May 31 09:58:00 2024\n10:00 <@ines> long ago\n").unwrap();
     for (rule, is_shared) in [("all", true), ("joined", false)] {
-        let (channel, log) = (format!("#{rule}"), log.to_str().unwrap());
+        let channel = format!("#{rule}");
+        let log = log.to_str().unwrap();
         let import = [
             "import",
             "irc",

@@ -123,7 +123,8 @@ async fn members_of_a_crowded_group_fetch_the_same_log() {
     let last = wait_for_posts(talk(&people, "at once", EACH).await).await;
     assert_eq!(last, Seq(1 + 5 * u64::from(EACH)), "the creation of the group and every post");
 
-    let (mut heads, mut events) = (Vec::new(), 0);
+    let mut heads = Vec::new();
+    let mut events = 0;
     while heads.last() != Some(&last) {
         let frame = inbox.next().await.expect("an inbox entry");
         if let Some(InboxDown::InboxLine(line)) = InboxDown::decode(frame).unwrap() {
@@ -185,8 +186,11 @@ async fn a_group_that_changes_to_pull_mode_and_back_loses_nothing() {
     let clients = online(&server, &["alice", "bob", "carol", "dave"]).await;
     let rita = people::credentials(&server, "rita").await;
     let (raw, _control) = Raw::welcomed(&server, &rita).await;
-    let (alice, carol, dave) = (&clients[0], &clients[2], &clients[3]);
-    let (few, more) = (&clients[..2], &clients[..]);
+    let alice = &clients[0];
+    let carol = &clients[2];
+    let dave = &clients[3];
+    let few = &clients[..2];
+    let more = &clients[..];
     let id = alice.create_group("group", &[clients[1].account(), rita.account]).await.unwrap();
     let people = open(few, id).await;
     assert_eq!(mode(&raw, id).await.0, StreamMode::Live);

@@ -71,7 +71,8 @@ fn no_limit_was_met(server: &Server) {
 /// Waits for the end of a replay. Checks that no message was lost or changed, and returns the
 /// report.
 fn wait_for_report(mut child: Child) -> Value {
-    let (mut report, mut errors) = (String::new(), String::new());
+    let mut report = String::new();
+    let mut errors = String::new();
     child.stdout.take().expect("piped").read_to_string(&mut report).expect("text");
     if let Some(mut stderr) = child.stderr.take() {
         stderr.read_to_string(&mut errors).expect("text");

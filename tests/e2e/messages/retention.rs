@@ -48,7 +48,8 @@ async fn talk(server: &Server, group: ConversationId, secret: &str) -> Seq {
         session.say(group, &random_text(8 << 10), &[]).await;
     }
     Http::new(server, &alice.token).share(&mut session, group, &File::random(1 << 20)).await;
-    let (path, body) = (format!("/v1/conversations/{group}/messages"), json!({ "text": secret }).to_string());
+    let path = format!("/v1/conversations/{group}/messages");
+    let body = json!({ "text": secret }).to_string();
     let fields = [("content-type", "application/json"), ("idempotency-key", secret)];
     assert_eq!(Http::new(server, &alice.token).call(Method::POST, &path, &fields, body.into()).await.status, 201);
     let message = session.say(group, secret, &[]).await;

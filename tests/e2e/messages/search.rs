@@ -53,9 +53,11 @@ async fn a_new_device_finds_old_messages_and_opens_their_place() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
     let (alice, bob, id) = people::alice_and_bob(&server).await;
-    let (at_alice, at_bob) = (alice.open_conversation(id).await.unwrap(), bob.open_conversation(id).await.unwrap());
+    let at_alice = alice.open_conversation(id).await.unwrap();
+    let at_bob = bob.open_conversation(id).await.unwrap();
     let first = say(&at_bob, "The Hôtel is booked").await;
-    let (edited, deleted) = (say(&at_alice, "the motel").await, say(&at_alice, "no hotel").await);
+    let edited = say(&at_alice, "the motel").await;
+    let deleted = say(&at_alice, "no hotel").await;
     wait_for_events(&at_alice, deleted).await;
     at_alice.edit(edited, "the hotel").await.unwrap();
     at_alice.delete(deleted).await.unwrap();

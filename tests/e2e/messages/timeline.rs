@@ -112,7 +112,8 @@ async fn a_thread_has_its_own_feed_and_its_own_read_mark() {
     let server = Server::start(dir.path());
     let (alice, bob) = group(&server, StoreLocation::Memory).await;
     let root = say(&bob, "lunch?").await;
-    let (mut timeline, mut thread) = (Screen::new(bob.timeline(9).await), Screen::new(bob.thread(root).await));
+    let mut timeline = Screen::new(bob.timeline(9).await);
+    let mut thread = Screen::new(bob.thread(root).await);
     let first = posted(alice.post_with("at one", in_thread(root)).await).await;
     wait_for_events(&alice, first).await;
     let second = posted(alice.reply(first, "or tow").await).await;
@@ -141,7 +142,8 @@ async fn a_new_device_jumps_to_old_messages_without_storing_them() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
     let (alice, _) = group(&server, StoreLocation::Memory).await;
-    let (old, gone) = (say(&alice, "old").await, say(&alice, "gone").await);
+    let old = say(&alice, "old").await;
+    let gone = say(&alice, "gone").await;
     let reply = posted(alice.post_with("reply", in_thread(old)).await).await;
     for _ in 0..12 {
         say(&alice, "later").await;

@@ -80,7 +80,8 @@ async fn talk_through(cluster: &mut Cluster, front: SocketAddr, carrier: Carrier
 #[tokio::test(flavor = "multi_thread")]
 async fn the_example_for_haproxy_carries_a_session_and_its_failover() {
     let Some(haproxy) = find("the example for HAProxy", "haproxy") else { return };
-    let (dir, front) = (tempfile::tempdir().unwrap(), reserve(1));
+    let dir = tempfile::tempdir().unwrap();
+    let front = reserve(1);
     let mut cluster = nodes(dir.path(), "# rove.toml of every node", 7683, |_| front).await;
     let config = replaced(&block("# /etc/haproxy/haproxy.cfg"), "bind :7683", &format!("bind {front}"));
     let file = dir.path().join("haproxy.cfg");
@@ -99,7 +100,8 @@ async fn the_example_for_nginx_carries_tcp_and_a_moving_quic_client() {
     if !module.exists() {
         return rove_tests::skipped("the example for nginx", "its stream module is not installed; run `make tools`");
     }
-    let (dir, first) = (tempfile::tempdir().unwrap(), reserve(4));
+    let dir = tempfile::tempdir().unwrap();
+    let first = reserve(4);
     let front = |node| SocketAddr::new(first.ip(), first.port() + node);
     let mut cluster = nodes(dir.path(), "# rove.toml of node 1", 7701, front).await;
     let listen =

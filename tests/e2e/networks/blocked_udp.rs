@@ -68,7 +68,8 @@ impl World {
     }
 
     async fn alice(&self) -> Client {
-        let (address, options) = (self.server.address(), self.options());
+        let address = self.server.address();
+        let options = self.options();
         self.inside(async move { Client::sign_up(&address, "alice", PASSWORD, options).await }).await.unwrap()
     }
 
@@ -199,7 +200,8 @@ async fn the_http_api_works_without_udp() {
     let change =
         PasswordChange { password: PASSWORD.to_owned(), new_password: new_password.clone(), log_out_others: false };
     alice.change_password(change).await.unwrap();
-    let (address, store) = (world.server.address(), StoreLocation::File(world.dir.path().join("tablet.db")));
+    let address = world.server.address();
+    let store = StoreLocation::File(world.dir.path().join("tablet.db"));
     let options = Options::new(store);
     let log_in = options.clone();
     let tablet = world.inside(async move { Client::log_in(&address, "alice", &new_password, log_in).await });

@@ -16,7 +16,8 @@ async fn commands_that_work_offline_name_the_error_page() {
         alice.prints(line);
     }
     server.kill();
-    let (listener, tls) = (TcpListener::bind(server.quic).await.unwrap(), acceptor(server.dir()));
+    let listener = TcpListener::bind(server.quic).await.unwrap();
+    let tls = acceptor(server.dir());
     let portal = tokio::spawn(async move { serve_pages(&listener, Some(tls), 511).await });
     for line in ["search boat", "mute #Plans", "archive #Plans"] {
         alice.fails(line, 0, "HTTP status 511");

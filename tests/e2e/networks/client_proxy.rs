@@ -39,7 +39,8 @@ fn without_password(bytes: &[u8]) -> String {
 /// Returns the output, or with another exit code than 0 the error.
 async fn run(rove: &Rove, variables: Variables<'_>, line: &str, code: i32) -> String {
     let output = within_patience(line, command(rove, variables, line).output()).await.unwrap();
-    let (printed, said) = (without_password(&output.stdout), without_password(&output.stderr));
+    let printed = without_password(&output.stdout);
+    let said = without_password(&output.stderr);
     assert_eq!(output.status.code(), Some(code), "{line} with {variables:?}: {said}");
     if code == 0 { printed } else { said }
 }
@@ -57,12 +58,14 @@ async fn shows(rove: &Rove, variables: Variables<'_>, line: &str, words: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_client_works_through_a_proxy_and_shows_its_password_nowhere() {
     let Some(proxy) = Tinyproxy::start("a client behind a proxy").await else { return };
-    let (dir, lobby) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let lobby = tempfile::tempdir().unwrap();
     let mut server = Server::start(dir.path());
     let hidden = ServerAddress { host: HIDDEN_ADDRESS.to_owned(), ..server.address() };
     server.kill();
     server.restart_with_variable("ROVE_ADVERTISE", &hidden.nodes()[0]);
-    let (alice, file) = (Rove::at(dir.path().join("alice")), dir.path().join("plan"));
+    let alice = Rove::at(dir.path().join("alice"));
+    let file = dir.path().join("plan");
     let url = format!("{USER}:%{:x}{}@{}", PASSWORD.as_bytes()[0], &PASSWORD[1..], proxy.address());
     let logged = [("https_proxy", url.as_str()), ("ROVE_LOG", "trace")];
 
@@ -95,8 +98,8 @@ async fn a_direct_path_keeps_working_whatever_the_variables_name() {
     let dir = tempfile::tempdir().unwrap();
     let (server, link) = SlowLink::server(dir.path(), "", Shape::FAST.without_udp());
     let works = async |index: usize, url: &str, exceptions: &str| {
-        let (rove, variables) =
-            (Rove::at(dir.path().join(format!("user{index}"))), [("HTTPS_PROXY", url), ("no_proxy", exceptions)]);
+        let rove = Rove::at(dir.path().join(format!("user{index}")));
+        let variables = [("HTTPS_PROXY", url), ("no_proxy", exceptions)];
         run(&rove, &variables, &format!("sign-up user{index} --server {}", link.address(&server)), 0).await;
         run(&rove, &variables, "new-group Plans", 0).await;
     };

@@ -68,7 +68,8 @@ impl User<'_> {
     async fn ask(&self, preface: &str, line: &str, body: &str) -> String {
         let fields = format!("{CLAIMS}content-type: application/json\r\ncontent-length: {}", body.len());
         let request = format!("{line} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n{fields}\r\n\r\n{body}");
-        let (mut stream, mut answer) = (self.connect(preface).await, Vec::new());
+        let mut stream = self.connect(preface).await;
+        let mut answer = Vec::new();
         stream.write_all(request.as_bytes()).await.unwrap();
         _ = within_patience("an answer", stream.read_to_end(&mut answer)).await;
         String::from_utf8_lossy(&answer).trim_start_matches("HTTP/1.1 ").to_owned()
@@ -98,7 +99,9 @@ fn advice(server: &Server) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn users_keep_their_addresses_behind_nginx_and_quic_passes_beside_it() {
-    let (dir, front, node) = (tempfile::tempdir().unwrap(), reserve(1), reserve(1).to_string());
+    let dir = tempfile::tempdir().unwrap();
+    let front = reserve(1);
+    let node = reserve(1).to_string();
     let home = dir.path();
     rove_tests::server::run(&["init", "--listen", &node, "--dir", home.to_str().unwrap()]);
     let keys = replaced(&block(PAGE, "# rove.toml of one node"), "127.0.0.1:7683", &node);
@@ -149,7 +152,8 @@ async fn a_proxy_behind_a_load_balancer_names_the_client_of_a_websocket() {
     let keys = "trusted_proxies = '127.0.0.1'\nforwarding_proxies = '127.0.0.1, 10.0.0.0/24'\n\
         max_connections_per_address = 1\n";
     let server = Server::start_with(dir.path(), keys);
-    let (balancer, from) = (User(&server, 0), |peer: &str| format!("PROXY TCP4 {peer} 127.0.0.1 1 1\r\n"));
+    let balancer = User(&server, 0);
+    let from = |peer: &str| format!("PROXY TCP4 {peer} 127.0.0.1 1 1\r\n");
     balancer.is_audited_as(&from("198.51.100.1"), "198.51.100.1").await;
     balancer.is_audited_as(&from("10.0.0.9"), "192.0.2.66").await;
 
@@ -161,7 +165,8 @@ async fn a_proxy_behind_a_load_balancer_names_the_client_of_a_websocket() {
         ("127.0.0.1", "unknown", "101"),
         ("127.0.0.1", "unknown", "503"),
     ] {
-        let (mut stream, mut line) = (balancer.connect(&from(proxy)).await, [0; 12]);
+        let mut stream = balancer.connect(&from(proxy)).await;
+        let mut line = [0; 12];
         stream.write_all(format!("{UPGRADE}\r\nx-forwarded-for: {client}\r\n\r\n").as_bytes()).await.unwrap();
         within_patience("an answer", stream.read_exact(&mut line)).await.unwrap();
         assert_eq!(String::from_utf8_lossy(&line[9..]), status, "{client} behind {proxy}");
@@ -171,7 +176,8 @@ async fn a_proxy_behind_a_load_balancer_names_the_client_of_a_websocket() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nginx_carries_chat_files_notices_and_a_failover_of_three_nodes() {
-    let (dir, front) = (tempfile::tempdir().unwrap(), reserve(1));
+    let dir = tempfile::tempdir().unwrap();
+    let front = reserve(1);
     let keys = replaced(&block(PAGE, "# rove.toml of every node"), "chat.example:443", &front.to_string());
     let mut cluster = Cluster::start_with(dir.path(), 3, &replaced(&keys, "10.0.0.9", "127.0.0.1"));
     let upstream = cluster.ids().fold(block(PAGE, "# /etc/nginx/conf.d/rove-nodes.conf, for three"), |text, node| {
@@ -186,7 +192,8 @@ async fn nginx_carries_chat_files_notices_and_a_failover_of_three_nodes() {
     let [alice, bob] = ["alice", "bob"].map(|name| Client::sign_up(&address, name, PASSWORD, options(name)));
     let (alice, bob) = tokio::try_join!(alice, bob).unwrap();
     let id = alice.create_direct("bob").await.unwrap();
-    let (hers, his) = (alice.open_conversation(id).await.unwrap(), bob.open_conversation(id).await.unwrap());
+    let hers = alice.open_conversation(id).await.unwrap();
+    let his = bob.open_conversation(id).await.unwrap();
     is_on(&alice, Carrier::WebSocket).await;
 
     let data = content(5_000_000);

@@ -14,7 +14,8 @@ use super::portals::{acceptor, beside, serve_pages};
 #[tokio::test(flavor = "multi_thread")]
 async fn notifications_name_foreign_pages_and_continue_after_them() {
     let dir = tempfile::tempdir().unwrap();
-    let (mut server, store) = (Server::start(dir.path()), StoreLocation::File(dir.path().join("alice.db")));
+    let mut server = Server::start(dir.path());
+    let store = StoreLocation::File(dir.path().join("alice.db"));
     sign_up_with(&server, "alice", store.clone()).await.close().await;
     server.kill();
     let options = Options { max_backoff: Duration::from_millis(20), ..Options::new(store) };

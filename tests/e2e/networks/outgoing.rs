@@ -38,7 +38,8 @@ struct Refusing {
 impl Refusing {
     /// `status` gets the target of each request.
     async fn start(status: impl Fn(&str) -> u16 + Send + 'static) -> Self {
-        let (listener, mut task) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), JoinSet::new());
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let mut task = JoinSet::new();
         let address = listener.local_addr().unwrap();
         task.spawn(async move {
             while let Ok((mut stream, _)) = listener.accept().await {
@@ -90,8 +91,10 @@ async fn calls_outlast_a_refusing_proxy_and_no_output_has_its_password() {
     let Some(proxy) = Tinyproxy::start(TEST).await else { return };
     let temporary = tempfile::tempdir().unwrap();
     let dir = temporary.path();
-    let (web, hook) = (WebPush::start(Http::Any).await, Receiver::start().await);
-    let (apns, fcm) = (Apns::start().await, Fcm::start().await);
+    let web = WebPush::start(Http::Any).await;
+    let hook = Receiver::start().await;
+    let apns = Apns::start().await;
+    let fcm = Fcm::start().await;
     let (provider, oidc) = Provider::with_section(dir, true).await;
     let services =
         [(&web.server, 410), (&hook.server, 404), (&apns.server, 403), (&fcm.server, 502), (&provider.server, 407)];
@@ -110,7 +113,8 @@ async fn calls_outlast_a_refusing_proxy_and_no_output_has_its_password() {
     let ride = app.must(&server, "PUT conversations/ride", json!({ "members": { "ria": "member" } })).await;
     let doctor = at(dir, &["doctor"]).out;
     assert!(doctor.contains("FAULT    proxy") && doctor.contains("proxy.password_file"), "{doctor}");
-    let (browser, by_name) = (web.subscribe(), format!("https://localhost:{}/phone", hook.server.port()));
+    let browser = web.subscribe();
+    let by_name = format!("https://localhost:{}/phone", hook.server.port());
     let targets = [
         json!({ "service": "webpush", "endpoint": browser.endpoint, "p256dh": browser.p256dh, "auth": browser.auth }),
         json!({ "service": "apns", "token": apns.register(), "topic": apns.topic() }),
@@ -130,7 +134,8 @@ async fn calls_outlast_a_refusing_proxy_and_no_output_has_its_password() {
     say(&ria.open_conversation(ride["id"].as_str().unwrap().parse().unwrap()).await.unwrap(), "here").await;
     until("both hooks", async || !hook.calls("check").is_empty() && !hook.calls("events").is_empty()).await;
     for (service, _) in services {
-        let (connections, target) = (service.connections(), format!("127.0.0.1:{}", service.port()));
+        let connections = service.connections();
+        let target = format!("127.0.0.1:{}", service.port());
         assert!(proxy.connects().iter().filter(|it| **it == target).count() >= connections);
     }
     assert!(!proxy.connects().concat().contains("localhost"), "the proxy could resolve a user's name differently");
@@ -145,9 +150,11 @@ async fn calls_outlast_a_refusing_proxy_and_no_output_has_its_password() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_private_proxy_opens_no_private_address_to_webhooks() {
     let Some(proxy) = Tinyproxy::start(TEST).await else { return };
-    let (temporary, hook) = (tempfile::tempdir().unwrap(), Receiver::start().await);
+    let temporary = tempfile::tempdir().unwrap();
+    let hook = Receiver::start().await;
     let dir = temporary.path();
-    let (own, port) = (proxy.address().port(), hook.server.port());
+    let own = proxy.address().port();
+    let port = hook.server.port();
     let tables = hook.config(dir) + &table(dir, proxy.address()).replace("@127.0.0.1", "@localhost");
     let variables = [("ROVE_PUSH_ALLOW", "[]"), ("ROVE_PUSH_WEBHOOK_PORTS", "[0]")];
     let server = Server::builder(dir).keys(&tables).variables(&variables).start();
@@ -174,7 +181,8 @@ async fn a_private_proxy_opens_no_private_address_to_webhooks() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_proxy_of_the_environment_serves_where_no_direct_path_does() {
     // The proxy reaches only the provider, and only the proxy does.
-    let (temporary, hook) = (tempfile::tempdir().unwrap(), Receiver::start().await);
+    let temporary = tempfile::tempdir().unwrap();
+    let hook = Receiver::start().await;
     let dir = temporary.path();
     let (provider, oidc) = Provider::with_section(dir, true).await;
     let only = format!("ConnectPort {}", provider.server.port());
@@ -195,8 +203,9 @@ async fn the_proxy_of_the_environment_serves_where_no_direct_path_does() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_404_of_a_proxy_is_no_missing_object() {
     let Some(proxy) = Tinyproxy::start(TEST).await else { return };
-    let (world, broken, store) =
-        (BackedUp::start().await, Refusing::start(|_| 404).await, Refusing::start(|_| 404).await);
+    let world = BackedUp::start().await;
+    let broken = Refusing::start(|_| 404).await;
+    let store = Refusing::start(|_| 404).await;
     let list = |scheme: &str, variable: (&str, &str)| {
         let endpoint = format!("--option=endpoint={scheme}://{}", store.address);
         let place = ["s3://shelf", &endpoint, "--option=allow_http=true", "--option=skip_signature=true"];
@@ -216,7 +225,8 @@ async fn a_certificate_is_ordered_through_the_proxy() {
     let (Some(proxy), Some(mut pebble)) = (Tinyproxy::start(TEST).await, Pebble::prepare().await) else { return };
     pebble.point("chat.test", 1).await;
     pebble.start(86_400).await;
-    let (dir, broken) = (tempfile::tempdir().unwrap(), Refusing::start(|_| 403).await);
+    let dir = tempfile::tempdir().unwrap();
+    let broken = Refusing::start(|_| 403).await;
     let keys = format!("{}names = ['chat.test']{}", pebble.table(1), table(dir.path(), broken.address));
     let server = Server::start_with(dir.path(), &keys);
     server.wait_for_log("(proxy.url) answers 403").await;
@@ -233,7 +243,8 @@ async fn a_certificate_is_ordered_through_the_proxy() {
 #[tokio::test(flavor = "multi_thread")]
 async fn files_backups_and_a_restore_reach_s3_through_the_proxy() {
     let temporary = tempfile::tempdir().unwrap();
-    let (dir, home) = (temporary.path(), temporary.path().join("node"));
+    let dir = temporary.path();
+    let home = temporary.path().join("node");
     let Some(proxy) = Tinyproxy::start(TEST).await else { return };
     let Some(s3) = S3::start(TEST, dir, &["files", "shelf"]).await else { return };
     let broken = Refusing::start(|_| 404).await;

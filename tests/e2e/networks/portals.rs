@@ -99,7 +99,8 @@ async fn meets(client: &Client, cause: OutageCause, status: Option<u16>) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rove_5_1_3_a_message_waits_behind_portals_and_arrives_once() {
-    let (dir, lobby) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
+    let lobby = tempfile::tempdir().unwrap();
     let mut server = Server::start(dir.path());
     let (alice, bob, id) = alice_and_bob(&server).await;
     bob.close().await;
@@ -125,7 +126,8 @@ async fn rove_5_1_3_a_message_waits_behind_portals_and_arrives_once() {
         alice.pause().await.unwrap();
         let calls = async {
             meets(&alice, OutageCause::HttpStatus, Some(status)).await;
-            let (address, options) = (server.address(), Options::new(StoreLocation::Memory));
+            let address = server.address();
+            let options = Options::new(StoreLocation::Memory);
             let (revoked, entered) =
                 tokio::join!(alice.revoke_device(alice.device()), Client::log_in(&address, "alice", PASSWORD, options));
             for error in [revoked.unwrap_err(), entered.unwrap_err()] {

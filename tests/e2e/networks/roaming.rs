@@ -30,7 +30,8 @@ struct Talk {
 impl Talk {
     async fn start(alice: &Client, bob: &Client) -> Self {
         let id = alice.create_direct("bob").await.unwrap();
-        let (hers, his) = (alice.open_conversation(id).await.unwrap(), bob.open_conversation(id).await.unwrap());
+        let hers = alice.open_conversation(id).await.unwrap();
+        let his = bob.open_conversation(id).await.unwrap();
         let mut talk = Self { hers, his, said: Vec::new(), last: Seq(0) };
         talk.say_five().await;
         talk.check().await;
@@ -130,7 +131,8 @@ async fn the_server_keeps_sending_while_an_event_is_unacknowledged() {
     let dir = tempfile::tempdir().unwrap();
     let server = tokio::task::block_in_place(|| Server::start(dir.path()));
     let nat = server.udp_relay(AddressMapping::PerClient);
-    let (alice, bob) = (credentials(&server, "alice").await, sign_up(&server, "bob").await);
+    let alice = credentials(&server, "alice").await;
+    let bob = sign_up(&server, "bob").await;
     let id = bob.create_direct("alice").await.unwrap();
     let tls = rove_quic::client_tls(&server.address().trust, ALPN).unwrap();
     let session = answered("a session", async || Session::welcomed(nat.address, &tls, &alice).await.ok()).await;

@@ -45,7 +45,8 @@ impl Drop for Running {
 impl World {
     /// Alice and Bob have written to each other, so they know all nodes. Then the link gets slow.
     fn start(slow: Shape) -> Self {
-        let (dir, fast) = (tempfile::tempdir().unwrap(), Shape { udp: slow.udp, ..Shape::FAST });
+        let dir = tempfile::tempdir().unwrap();
+        let fast = Shape { udp: slow.udp, ..Shape::FAST };
         let (cluster, link) = SlowLink::cluster(dir.path(), 3, fast);
         let [alice, bob] = ["alice", "bob"].map(|handle| {
             let rove = Rove::at(dir.path().join(handle));
@@ -67,10 +68,12 @@ impl World {
 
     /// Runs a command, which must not give up waiting for the server.
     fn slowly(&self, rove: &Rove, line: &str) -> String {
-        let (began, before) = (Instant::now(), self.link.carried());
+        let began = Instant::now();
+        let before = self.link.carried();
         let output = rove.command(line).output().unwrap();
         let [up, down] = [0, 1].map(|way| self.link.carried()[way] - before[way]);
-        let (udp, notes) = (self.slow.udp, String::from_utf8_lossy(&output.stderr));
+        let udp = self.slow.udp;
+        let notes = String::from_utf8_lossy(&output.stderr);
         eprintln!("{line:.24} (UDP {udp}): {:.0?}, {up} bytes up, {down} down", began.elapsed());
         let gave_up =
             ["using the data", "not answer", "not opened", "not be reached"].iter().any(|it| notes.contains(it));
@@ -133,7 +136,8 @@ fn the_worst_link_carries_long_posts_to_several_groups_at_once() {
         let groups = ["A", "B", "C", "D"].map(|title| world.quickly(&world.alice, &format!("new-group {title} bob")));
         let store = rove_client::StoreLocation::Memory;
         tokio::runtime::Runtime::new().unwrap().block_on(async {
-            let (address, options) = (world.link.address(world.cluster.node(1)), rove_client::Options::new(store));
+            let address = world.link.address(world.cluster.node(1));
+            let options = rove_client::Options::new(store);
             let bob = rove_client::Client::log_in(&address, "bob", rove_tests::people::PASSWORD, options);
             let bob = Box::pin(bob).await.unwrap();
             bob.synced().await.unwrap();
@@ -178,7 +182,8 @@ fn the_worst_link_carries_the_keys_and_history_of_a_new_device() {
 #[test]
 fn the_worst_link_carries_a_file_both_ways() {
     on_each_carrier(|world| {
-        let (path, text) = (world.dir.path().join("notes.txt"), "medlar\n".repeat(10_000));
+        let path = world.dir.path().join("notes.txt");
+        let text = "medlar\n".repeat(10_000);
         std::fs::write(&path, &text).unwrap();
         let posted = world.slowly(&world.alice, &format!("send bob --json --file {} my notes", path.display()));
         let posted: Value = serde_json::from_str(&posted).unwrap();
@@ -201,7 +206,8 @@ fn the_worst_link_carries_posts_and_notifications_after_a_node_died() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_worst_link_carries_a_large_file_of_the_web_chat() {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-    let (page, text) = (tempfile::tempdir().unwrap(), "x".repeat(200_000));
+    let page = tempfile::tempdir().unwrap();
+    let text = "x".repeat(200_000);
     std::fs::write(page.path().join("index.html"), &text).unwrap();
     let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let [(tcp, _tcp_link), (quic, _quic_link)] = dirs.each_ref().map(|dir| {
@@ -211,7 +217,8 @@ async fn the_worst_link_carries_a_large_file_of_the_web_chat() {
         (server, link)
     });
     let over_tcp = async {
-        let (mut stream, mut answer) = (rove_tests::carriers::tls(&tcp, b"").await, String::new());
+        let mut stream = rove_tests::carriers::tls(&tcp, b"").await;
+        let mut answer = String::new();
         stream.write_all(b"GET / HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n").await.unwrap();
         stream.read_to_string(&mut answer).await.unwrap();
         answer

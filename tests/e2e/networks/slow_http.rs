@@ -41,7 +41,8 @@ async fn sign_up_and_notifications_work_with_three_nodes_and_a_dead_one() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_extension_reads_a_notification_on_each_carrier() {
-    let (dir, hook) = (tempfile::tempdir().unwrap(), Webhook::start(Http::Any).await);
+    let dir = tempfile::tempdir().unwrap();
+    let hook = Webhook::start(Http::Any).await;
     let (server, link) =
         SlowLink::server(dir.path(), &config(dir.path(), "", &[hook.section(dir.path())]), Shape::FAST);
     let address = ServerAddress { others: vec![link.front(1).to_string(); 2], ..link.address(&server) };

@@ -13,7 +13,8 @@ use crate::files::library::content;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn files_outlast_the_pages_and_limits_of_a_proxy() {
-    let (home, front) = (tempfile::tempdir().unwrap(), reserve(1));
+    let home = tempfile::tempdir().unwrap();
+    let front = reserve(1);
     let dir = home.path();
     let server = tokio::task::block_in_place(|| Server::start_with(dir, &format!("advertise = '{front}'")));
     // A file with the name of a status switches its page on.
@@ -33,7 +34,8 @@ async fn files_outlast_the_pages_and_limits_of_a_proxy() {
         async |name| Client::sign_up(&address, name, PASSWORD, Options::new(StoreLocation::Memory)).await.unwrap();
     let (alice, bob) = tokio::join!(sign_up("alice"), sign_up("bob"));
     let id = alice.create_group("Plans", &[bob.account()]).await.unwrap();
-    let (mine, theirs) = (alice.open_conversation(id).await.unwrap(), bob.open_conversation(id).await.unwrap());
+    let mine = alice.open_conversation(id).await.unwrap();
+    let theirs = bob.open_conversation(id).await.unwrap();
 
     fs::write(dir.join("403"), "").unwrap();
     let data = content(140_000);

@@ -24,7 +24,8 @@ async fn a_node_with_a_fast_clock_warns_and_does_not_lead() {
     let (alice, bob) = tokio::join!(sign_up(cluster.node(1), "alice"), sign_up(cluster.node(3), "bob"));
     let id = within_patience("a conversation", alice.create_direct("bob")).await.unwrap();
     let (at_alice, at_bob) = tokio::join!(alice.open_conversation(id), bob.open_conversation(id));
-    let (at_alice, at_bob) = (at_alice.unwrap(), at_bob.unwrap());
+    let at_alice = at_alice.unwrap();
+    let at_bob = at_bob.unwrap();
     cluster.node_mut(3).kill();
     cluster.node_mut(3).restart_with_clock_ahead(AHEAD);
     let noticed = |status: &Value| {

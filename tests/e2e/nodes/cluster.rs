@@ -236,13 +236,15 @@ async fn presence_and_typing_are_visible_on_other_nodes() {
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(dir.path());
     let (alice, bob, at_alice, at_bob) = alice_and_bob(&cluster).await;
-    let (alice_id, bob_id) = (alice.account(), bob.account());
+    let alice_id = alice.account();
+    let bob_id = bob.account();
     alice.watch_presence(&[bob_id]).unwrap();
     bob.watch_presence(&[alice_id]).unwrap();
     seen(&alice, bob_id, true).await;
     seen(&bob, alice_id, true).await;
 
-    let (mut feed, mut people) = (at_bob.people(), Vec::new());
+    let mut feed = at_bob.people();
+    let mut people = Vec::new();
     at_alice.set_typing(true);
     within_patience("typing", async {
         while !people.iter().any(|person: &Person| person.account == alice_id && person.is_typing) {

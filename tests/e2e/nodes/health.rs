@@ -56,7 +56,8 @@ async fn the_users_of_a_node_with_a_low_disk_continue_at_another_one() {
         return;
     }
     let cluster = Cluster::start(dir.path());
-    let (alice, bob) = (sign_up(cluster.node(3), "alice").await, Rove::sign_up(cluster.node(3), dir.path(), "bob"));
+    let alice = sign_up(cluster.node(3), "alice").await;
+    let bob = Rove::sign_up(cluster.node(3), dir.path(), "bob");
     let chat = alice.open_conversation(alice.create_direct("bob").await.unwrap()).await.unwrap();
     let carol = Person::sign_up(cluster.node(3), "carol").await;
 
@@ -69,7 +70,8 @@ async fn the_users_of_a_node_with_a_low_disk_continue_at_another_one() {
     // A stream of notifications only reads, and its client may know no other node.
     let http = Http::new(cluster.node(3), &carol.token);
     let stream = http.send(http::Method::GET, "/v1/notifications", &[], Box::pin(futures::stream::empty()));
-    let (mut body, mut events) = (stream.await.unwrap().body, String::new());
+    let mut body = stream.await.unwrap().body;
+    let mut events = String::new();
     while !events.contains("event: synced") {
         let piece = within_patience("an event", futures::StreamExt::next(&mut body)).await;
         events.push_str(std::str::from_utf8(&piece.unwrap_or_else(|| panic!("{events}")).unwrap()).unwrap());

@@ -174,8 +174,10 @@ async fn two_machines_that_join_at_once_get_different_numbers() {
 async fn a_used_expired_damaged_or_foreign_token_is_refused_with_its_reason() {
     let dir = tempfile::tempdir().unwrap();
     let found = |name| block_in_place(|| Cluster::found(&dir.path().join(name), "partitions = 1\n", ""));
-    let (mut cluster, other) = (found("one"), found("other"));
-    let (tokens, foreign) = (cluster.invite(1, &["2"]), other.invite(1, &[]).remove(0));
+    let mut cluster = found("one");
+    let other = found("other");
+    let tokens = cluster.invite(1, &["2"]);
+    let foreign = other.invite(1, &[]).remove(0);
     succeeds(&mut cluster.join(&tokens[0], 2));
     fails(&mut cluster.join(&tokens[0], 3), "already used, by node 2");
     fails(&mut cluster.join(&tokens[1], 2), "exists already");
@@ -210,7 +212,8 @@ async fn a_server_with_another_authority_never_gets_the_secret() {
     let cluster = block_in_place(|| Cluster::found(dir.path(), "partitions = 1\n", ""));
     let token = cluster.invite(1, &[]).remove(0);
     // The certificate of the real authority is public, so the server shows it after its own.
-    let (ca, real) = (dir.path().join("ca"), cluster.home(1).join("cluster-ca"));
+    let ca = dir.path().join("ca");
+    let real = cluster.home(1).join("cluster-ca");
     let name = fs::read_to_string(real.join("ca.cluster")).unwrap();
     run(&["pki", "ca", "--cluster", name.trim(), "--out", ca.to_str().unwrap()]);
     run(&["pki", "node", "--ca", ca.to_str().unwrap(), "--node", "1", "--out", ca.to_str().unwrap()]);
@@ -286,7 +289,8 @@ async fn a_second_join_with_other_flags_corrects_the_first() {
 async fn a_token_works_in_quotes_and_in_a_file_in_utf_16() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = block_in_place(|| Cluster::found(dir.path(), "partitions = 1\n", ""));
-    let (token, file) = (cluster.invite(1, &[]).remove(0), dir.path().join("token.txt"));
+    let token = cluster.invite(1, &[]).remove(0);
+    let file = dir.path().join("token.txt");
     for bytes_of in [u16::to_le_bytes, u16::to_be_bytes] {
         let bytes: Vec<u8> = format!("\u{feff}{token}\r\n").encode_utf16().flat_map(bytes_of).collect();
         fs::write(&file, bytes).unwrap();
@@ -346,7 +350,8 @@ async fn lost_nodes_are_replaced_and_the_first_founds_no_second_cluster() {
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_sign_missing_expired_and_expiring_certificates_themselves() {
     let dir = tempfile::tempdir().unwrap();
-    let (ca, hour) = (dir.path().join("ca"), Duration::from_secs(3_600));
+    let ca = dir.path().join("ca");
+    let hour = Duration::from_secs(3_600);
     let with_key = |home: &Path| {
         edit(home, |text| text.replace("\n[cluster]\n", "\n[cluster]\nca_key = \"../ca/ca.key\"\n"));
         if home.ends_with("node-2") {
@@ -404,7 +409,8 @@ async fn init_takes_several_names_and_warns_if_a_kept_certificate_lacks_one() {
     assert!(!init("1", &hosts).contains("warning"));
     assert!(hosts.iter().all(|host| is_valid_for(&dir.path().join("1"), host)));
     for (name, host, warns) in [("2", "chat2.example", false), ("3", "chat3.example", true)] {
-        let (first, home) = (dir.path().join("1"), dir.path().join(name));
+        let first = dir.path().join("1");
+        let home = dir.path().join(name);
         fs::create_dir(&home).unwrap();
         for file in ["cert.pem", "key.pem"] {
             fs::copy(first.join(file), home.join(file)).unwrap();

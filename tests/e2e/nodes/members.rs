@@ -56,7 +56,8 @@ async fn a_node_is_rebuilt_on_an_empty_disk_and_its_old_disk_is_refused() {
     let (alice, bob) = tokio::join!(sign_up(cluster.node(1), "alice"), sign_up(cluster.node(2), "bob"));
     let id = within_patience("a conversation", alice.create_direct("bob")).await.unwrap();
     let (at_alice, at_bob) = tokio::join!(alice.open_conversation(id), bob.open_conversation(id));
-    let (at_alice, at_bob) = (at_alice.unwrap(), at_bob.unwrap());
+    let at_alice = at_alice.unwrap();
+    let at_bob = at_bob.unwrap();
     let mut expected = Vec::new();
     let mut last = Seq(0);
     for number in 0..20 {

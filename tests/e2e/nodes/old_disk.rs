@@ -31,7 +31,8 @@ async fn without_node_2(dir: &Path) -> (Cluster, [Client; 2], [Conversation; 2])
     let (alice, bob) = tokio::join!(sign_up(cluster.node(1), "alice"), sign_up(cluster.node(3), "bob"));
     let id = within_patience("a conversation", alice.create_direct("bob")).await.unwrap();
     let (at_alice, at_bob) = tokio::join!(alice.open_conversation(id), bob.open_conversation(id));
-    let (at_alice, at_bob) = (at_alice.unwrap(), at_bob.unwrap());
+    let at_alice = at_alice.unwrap();
+    let at_bob = at_bob.unwrap();
     say(&at_alice, "before").await;
     cluster.node_mut(2).kill();
     tokio::time::sleep(WITHOUT_NODE_2).await;
@@ -42,7 +43,8 @@ async fn without_node_2(dir: &Path) -> (Cluster, [Client; 2], [Conversation; 2])
 async fn an_old_disk_waits_for_the_node_that_has_the_acknowledged_posts() {
     let dir = tempfile::tempdir().unwrap();
     let (mut cluster, people, [at_alice, at_bob]) = without_node_2(dir.path()).await;
-    let (data, old) = (cluster.node(3).dir().join("data"), dir.path().join("old"));
+    let data = cluster.node(3).dir().join("data");
+    let old = dir.path().join("old");
     cluster.node(3).pause();
     tokio::task::block_in_place(|| copy(&data, &old));
     cluster.node(3).resume();

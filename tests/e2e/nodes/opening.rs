@@ -112,7 +112,8 @@ async fn a_new_cluster_that_loses_a_founder_opens_after_its_removal() {
     let mut cluster = Cluster::start(dir.path());
     start_over(&mut cluster);
     // Node 3 meets only node 1. That one forgets its versions in a restart before the first commit.
-    let (first, third) = (cluster.node(1).begin(), cluster.node(3).begin());
+    let first = cluster.node(1).begin();
+    let third = cluster.node(3).begin();
     waits(&cluster.home(1), "for node 2 to form the cluster").await;
     drop(third);
     cluster.node(2).begin_with_variable("ROVE_CRASH_AT", "persisted:1").ended();

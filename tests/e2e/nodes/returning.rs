@@ -89,7 +89,8 @@ async fn a_node_that_was_off_catches_up_from_the_log_within_its_limit() {
     for (number, text, snapshots) in [(1, "short".to_owned(), 0), (2, "long".repeat(4_000), 1)] {
         assert!(block_in_place(|| cluster.node_mut(3).terminate()).success());
         let mut session = alice.connect(cluster.node(1)).await;
-        let (group, mut last) = (session.group(number, "", &[]).await, None);
+        let group = session.group(number, "", &[]).await;
+        let mut last = None;
         for _ in 0..100 {
             last = Some(session.say(group, &text, &[]).await);
         }

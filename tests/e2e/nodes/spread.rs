@@ -137,8 +137,8 @@ async fn history_without_its_voters_is_an_error_and_not_an_empty_page() {
     healthy(&cluster, 1).await;
     done(&cluster, 4, &["spread"]);
     assert_eq!(whole(&healthy(&cluster, 4).await, 1), [1, 2, 3]);
-    let ((raw, _control), (id, texts)) =
-        (Raw::welcomed(cluster.node(4), &archive.owner).await, &archive.conversations[0]);
+    let (raw, _control) = Raw::welcomed(cluster.node(4), &archive.owner).await;
+    let (id, texts) = &archive.conversations[0];
 
     // One voter is enough, also if the others hang.
     cluster.node(1).pause();
@@ -171,7 +171,8 @@ async fn a_thin_node_delivers_without_remote_reads_and_keeps_no_deleted_text() {
 
     let at_bob = bob.open_conversation(id).await.unwrap();
     wait_for_events(&at_bob, say(&chat, "one").await).await;
-    let (reads, copied) = ("rove_history_reads_total", "rove_posts_copied_total");
+    let reads = "rove_history_reads_total";
+    let copied = "rove_posts_copied_total";
     let before = (metric(cluster.node(4), reads).await, metric(cluster.node(4), copied).await);
     for number in 0..20 {
         wait_for_events(&at_bob, say(&chat, &number.to_string()).await).await;

@@ -99,7 +99,8 @@ async fn a_node_refuses_to_start_with_an_unusable_certificate() {
     let mut cluster = Cluster::start(dir.path());
     let (alice, bob, posting) = people_who_talk(&cluster).await;
     tokio::task::block_in_place(|| assert!(cluster.node_mut(3).terminate().success()));
-    let (home, ca) = (cluster.node(3).dir().to_owned(), dir.path().join("ca"));
+    let home = cluster.node(3).dir().to_owned();
+    let ca = dir.path().join("ca");
     let kept: Vec<(PathBuf, Vec<u8>)> = ["rove.toml", "ca.pem", "node-3.pem", "node-3.key"]
         .map(|file| (home.join(file), std::fs::read(home.join(file)).unwrap()))
         .into();
@@ -146,7 +147,8 @@ async fn a_running_node_renews_its_expired_certificate() {
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(dir.path());
     let (alice, bob, posting) = people_who_talk(&cluster).await;
-    let (home, ca) = (cluster.node(3).dir().to_owned(), dir.path().join("ca"));
+    let home = cluster.node(3).dir().to_owned();
+    let ca = dir.path().join("ca");
     tokio::task::block_in_place(|| assert!(cluster.node_mut(3).terminate().success()));
     let expires = tokio::time::Instant::now() + GOOD_FOR;
     certificates::write(&ca, CLUSTER, 3, SystemTime::now() + GOOD_FOR, &home);

@@ -20,7 +20,8 @@ struct Wait {
 
 impl Wait {
     fn start(home: &Path, arguments: &[&str]) -> Self {
-        let (mut command, progress) = (Command::new(binary("rove-server")), home.join("wait.log"));
+        let mut command = Command::new(binary("rove-server"));
+        let progress = home.join("wait.log");
         command.arg("cluster").args(arguments).arg("--config").arg(home.join("rove.toml")).kill_on_drop(true);
         let process = command.stdout(Stdio::piped()).stderr(File::create(&progress).unwrap()).spawn().unwrap();
         Self { process, progress }

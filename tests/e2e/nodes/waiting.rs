@@ -32,7 +32,8 @@ async fn a_waiting_node_names_the_nodes_that_it_waits_for() {
 
     cluster.kill_all();
     crate::nodes::opening::start_over(&mut cluster);
-    let (one, first) = (cluster.node(1), cluster.node(1).begin());
+    let one = cluster.node(1);
+    let first = cluster.node(1).begin();
     waits(one.dir(), "waits for nodes 2, 3 to form the cluster").await;
     let second = cluster.node(2).begin();
     waits(one.dir(), "waits for node 3 to form the cluster").await;
@@ -58,7 +59,8 @@ async fn a_member_of_a_cluster_does_not_start_without_its_section() {
     let mut cluster = Cluster::start(dir.path());
     assert!(block_in_place(|| cluster.node_mut(3).terminate()).success());
     let node = cluster.node(3);
-    let (config, record) = (node.dir().join("rove.toml"), node.dir().join("data/cluster.json"));
+    let config = node.dir().join("rove.toml");
+    let record = node.dir().join("data/cluster.json");
     let whole = std::fs::read_to_string(&config).unwrap();
     edit(node.dir(), |text| text.split("\n[cluster]\n").next().unwrap().to_owned());
     let is_refused = || {

@@ -76,7 +76,9 @@ async fn a_node_gets_and_renews_a_certificate_and_keeps_its_pin() {
     let Some(mut pebble) = Pebble::prepare().await else { return };
     pebble.point("chat.test", 1).await;
     let dir = tempfile::tempdir().unwrap();
-    let (directory, ca_file, listen) = (pebble.directory(), pebble.ca_file(), pebble.listen(1).to_string());
+    let directory = pebble.directory();
+    let ca_file = pebble.ca_file();
+    let listen = pebble.listen(1).to_string();
     let place = ["init", "--dir", dir.path().to_str().unwrap(), "--listen", "127.0.0.1:0", "--host", "Chat.test"];
     let acme = ["--acme", "admin@chat.test", "--acme-directory", &directory, "--acme-listen", &listen];
     run(&[&place[..], &acme, &["--acme-ca", ca_file.to_str().unwrap()]].concat());
@@ -188,7 +190,8 @@ async fn the_authority_or_the_operator_has_a_young_certificate_renewed() {
     pebble.start(LONG).await;
     pebble.point("node1.test", 1).await;
     pebble.point("node2.test", 2).await;
-    let (mut tasks, (revoke, revoked)) = (tokio::task::JoinSet::new(), tokio::sync::watch::channel(Vec::<u8>::new()));
+    let mut tasks = tokio::task::JoinSet::new();
+    let (revoke, revoked) = tokio::sync::watch::channel(Vec::<u8>::new());
     // The id has the key identifier and the serial number, and both are in the certificate.
     let is_revoked = move |id: &str| {
         let mut parts =

@@ -44,7 +44,8 @@ impl Prometheus {
             "rule_files": [docs("alerts.yml")], "scrape_configs": [job] });
         // JSON is YAML.
         fs::write(dir.join("prometheus.yml"), config.to_string()).unwrap();
-        let (mut command, log) = (Command::new("prometheus"), dir.join("prometheus.log"));
+        let mut command = Command::new("prometheus");
+        let log = dir.join("prometheus.log");
         command.args(["--config.file=prometheus.yml", "--storage.tsdb.path=tsdb", "--web.listen-address=127.0.0.1:0"]);
         let process = command.current_dir(dir).stderr(File::create(&log).unwrap()).spawn().unwrap();
         let mut prometheus = Self { process, address: String::new() };
@@ -59,7 +60,8 @@ impl Prometheus {
     }
 
     fn get(&self, path: &str) -> Value {
-        let (mut stream, mut answer) = (TcpStream::connect(&self.address).unwrap(), String::new());
+        let mut stream = TcpStream::connect(&self.address).unwrap();
+        let mut answer = String::new();
         stream.set_read_timeout(Some(PATIENCE)).unwrap();
         stream.write_all(format!("GET /api/v1/{path} HTTP/1.0\r\n\r\n").as_bytes()).unwrap();
         stream.read_to_string(&mut answer).unwrap();
@@ -94,7 +96,8 @@ impl Drop for Prometheus {
 /// Returns the selectors of an expression, with their labels.
 fn selectors(expression: &str) -> Vec<&str> {
     let is_name = |letter: char| letter.is_ascii_alphanumeric() || letter == '_';
-    let (mut rest, mut found) = (expression, Vec::new());
+    let mut rest = expression;
+    let mut found = Vec::new();
     while let Some(start) = rest.find(is_name) {
         rest = &rest[start..];
         let mut end = rest.find(|letter| !is_name(letter)).unwrap_or(rest.len());
@@ -118,7 +121,8 @@ async fn every_panel_and_every_alert_has_data_in_prometheus() {
     let prometheus = Prometheus::start(dir.path(), &cluster).await;
     let (alice, bob) = tokio::join!(sign_up(cluster.node(1), "alice"), sign_up(cluster.node(2), "bob"));
     let id = alice.create_direct("bob").await.unwrap();
-    let (at_alice, at_bob) = (alice.open_conversation(id).await.unwrap(), bob.open_conversation(id).await.unwrap());
+    let at_alice = alice.open_conversation(id).await.unwrap();
+    let at_bob = bob.open_conversation(id).await.unwrap();
     let posting = Posting::start(&[&at_alice, &at_bob], 1);
 
     let app = App::create(cluster.node(1), "shop");
@@ -177,7 +181,8 @@ async fn sample(server: &Server, series: &str) -> f64 {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn histograms_count_posts_and_live_events_and_the_process_is_described() {
-    let (dir, began) = (tempfile::tempdir().unwrap(), Instant::now());
+    let dir = tempfile::tempdir().unwrap();
+    let began = Instant::now();
     let server = Server::start(dir.path());
     let (alice, bob, id) = alice_and_bob(&server).await;
     let at_alice = alice.open_conversation(id).await.unwrap();

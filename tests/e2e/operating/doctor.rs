@@ -108,7 +108,8 @@ fn unix(time: SystemTime) -> u64 {
 async fn doctor_finds_faults_in_the_settings_and_files_of_a_new_node() {
     let dir = tempfile::tempdir().unwrap();
     let home = dir.path().join("a node");
-    let (doctor, names) = (Doctor::of_new_node(&home), || fs::read_dir(&home).unwrap().count());
+    let doctor = Doctor::of_new_node(&home);
+    let names = || fs::read_dir(&home).unwrap().count();
     let before = names();
     doctor.finds_no_fault().await;
     doctor.finds("advice backup", "writes no backups");
@@ -210,8 +211,10 @@ async fn doctor_run_by_root_looks_at_the_files_as_the_user_of_the_node() {
 #[tokio::test(flavor = "multi_thread")]
 async fn doctor_finds_faults_of_a_node_that_runs_and_of_its_backups() {
     let dir = tempfile::tempdir().unwrap();
-    let (home, backups) = (dir.path().join("node"), dir.path().join("backups"));
-    let (mut server, doctor) = (Server::start_with(&home, SMALL_RESERVE), Doctor::of(&home));
+    let home = dir.path().join("node");
+    let backups = dir.path().join("backups");
+    let mut server = Server::start_with(&home, SMALL_RESERVE);
+    let doctor = Doctor::of(&home);
     doctor.finds_no_fault().await;
     assert!(doctor.output(&["doctor"]).1.contains("node 1 runs"));
     let config = home.join("rove.toml");
@@ -296,7 +299,8 @@ async fn doctor_finds_a_wrong_clock_a_lost_peer_and_wrong_node_certificates() {
     edit(&second.home, |text| text.replace(&cluster.peer_address(3), "empty..label:7684"));
     second.finds("fault peers", "node 3: empty..label");
 
-    let (ca, now) = (dir.path().join("ca"), SystemTime::now());
+    let ca = dir.path().join("ca");
+    let now = SystemTime::now();
     for (name, until, words) in [
         (CLUSTER, now + 3 * DAY, "cluster.certificate expires in"),
         (CLUSTER, now - DAY, "it has expired"),

@@ -107,7 +107,8 @@ fn body<'a>(source: &'a str, test: &str) -> &'a str {
 
 #[test]
 fn every_command_of_the_page_is_run_by_a_script_or_a_test() {
-    let (page, script) = (manual(), read("scripts/demo/cluster.sh"));
+    let page = manual();
+    let script = read("scripts/demo/cluster.sh");
     let on_page = shell(&page);
     let page_commands = commands(on_page.iter().copied());
     let run = commands(script.lines());

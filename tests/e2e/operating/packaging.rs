@@ -76,7 +76,8 @@ impl Systemd {
 
     /// Returns all notifications up to the first one with these words.
     fn until(&self, words: &str) -> String {
-        let (mut all, mut buffer) = (String::new(), [0; 4_096]);
+        let mut all = String::new();
+        let mut buffer = [0; 4_096];
         while !all.contains(words) {
             let length = self.0.recv(&mut buffer).unwrap_or_else(|error| panic!("no {words} after {all:?}: {error}"));
             all.push_str(&String::from_utf8_lossy(&buffer[..length]));

@@ -20,8 +20,10 @@ fn initialised() -> TempDir {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_sends_web_push_with_the_files_of_init() {
-    let (dir, service) = (initialised(), WebPush::start(Http::Any).await);
-    let (key, ca) = (dir.path().join("web-push.pem"), dir.path().join("service.pem"));
+    let dir = initialised();
+    let service = WebPush::start(Http::Any).await;
+    let key = dir.path().join("web-push.pem");
+    let ca = dir.path().join("service.pem");
     assert_eq!(key.metadata().unwrap().permissions().mode() & 0o777, 0o600);
     std::fs::write(&ca, service.server.certificate()).unwrap();
     // A real service has a public address, the port 443 and a certificate that the system trusts.
@@ -43,7 +45,8 @@ async fn a_server_sends_web_push_with_the_files_of_init() {
     assert_eq!(offer["services"], json!(["webpush"]));
     assert!(offer.to_string().contains(&PushKey::load(&key).unwrap().public_key()), "{offer}");
 
-    let (alice, bob) = (Person::sign_up(&server, "alice").await, Person::sign_up(&server, "bob").await);
+    let alice = Person::sign_up(&server, "alice").await;
+    let bob = Person::sign_up(&server, "bob").await;
     let browser = service.subscribe();
     let target =
         json!({ "service": "webpush", "endpoint": browser.endpoint, "p256dh": browser.p256dh, "auth": browser.auth });

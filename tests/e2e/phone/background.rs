@@ -75,7 +75,8 @@ async fn a_reply_reaches_a_conversation_that_the_store_does_not_know() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_phone_logs_out_in_the_background_and_in_again() {
     let world = World::start().await;
-    let (phone, address) = (phone(world.dir.path(), None), world.server.address());
+    let phone = phone(world.dir.path(), None);
+    let address = world.server.address();
     client(&phone).await;
     phone.asleep().await;
     assert!(matches!(phone.log_in(&address, "bob", PASSWORD).await, Err(Error::AlreadyLoggedIn)));
@@ -103,9 +104,13 @@ fn dice(mut state: u64) -> impl FnMut(u64) -> u64 {
 
 /// An outage is a stopped server. Half of them are reported to the app.
 async fn random_events(seed: u64) {
-    let (world, mut dice) = (World::start().await, dice(seed));
+    let world = World::start().await;
+    let mut dice = dice(seed);
     let mut app = App::start(&world).await;
-    let (mut texts, mut files, mut is_shown, mut is_down) = (Vec::new(), Vec::new(), false, false);
+    let mut texts = Vec::new();
+    let mut files = Vec::new();
+    let mut is_shown = false;
+    let mut is_down = false;
     for step in 0..40 {
         let text = format!("{seed}-{step}");
         match dice(12) {

@@ -98,7 +98,8 @@ impl World {
         phone.set_on_screen(true);
         assert!(phone.client().await.unwrap().is_none());
         let (alice, bob) = tokio::join!(phone.sign_up(&address, "alice", PASSWORD, None), sign_up(&server, "bob"));
-        let (alice, id) = (alice.unwrap(), bob.create_direct("alice").await.unwrap());
+        let alice = alice.unwrap();
+        let id = bob.create_direct("alice").await.unwrap();
         let bob = bob.open_conversation(id).await.unwrap();
         say(&bob, "Hello").await;
         until("the request", async || alice.summary(id).is_some()).await;

@@ -8,7 +8,9 @@ use super::{World, client, phone};
 #[tokio::test(flavor = "multi_thread")]
 async fn a_phone_learns_which_notified_messages_have_changed() {
     let world = World::start().await;
-    let (id, bob, mut shown) = (world.id(), &world.bob, Vec::new());
+    let id = world.id();
+    let bob = &world.bob;
+    let mut shown = Vec::new();
     for text in ["deleted", "edited", "deleted later", "stays"] {
         shown.push((say(bob, text).await, text.to_owned()));
     }

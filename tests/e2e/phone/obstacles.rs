@@ -53,7 +53,8 @@ fn remount(path: &Path, option: &str) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_full_or_read_only_disk_is_named_and_loses_nothing() {
     let dir = tempfile::tempdir().unwrap();
-    let (store, filler) = (dir.path().join("store"), dir.path().join("store/filler"));
+    let store = dir.path().join("store");
+    let filler = dir.path().join("store/filler");
     let Some(mounted) = Mounted::at(&store, "size=2m") else {
         return skipped("a_full_or_read_only_disk_is_named_and_loses_nothing", "mounting needs root");
     };

@@ -29,7 +29,8 @@ async fn an_extension_reads_a_notification_while_the_app_sleeps() {
     let (_, pushed) = world.pushed().await;
 
     let dir = tempfile::tempdir().unwrap();
-    let (access, payload) = (access.to_string().parse().unwrap(), pushed.to_string());
+    let access = access.to_string().parse().unwrap();
+    let payload = pushed.to_string();
     let read = || read_notification(&access, payload.as_bytes(), dir.path(), Duration::from_secs(20));
     let notification = read().await.unwrap();
     assert_eq!(
@@ -48,7 +49,9 @@ async fn an_extension_reads_a_notification_while_the_app_sleeps() {
 #[cfg(target_os = "linux")]
 #[tokio::test(flavor = "multi_thread")]
 async fn a_phone_registers_after_its_log_in_and_reads_pushes_until_its_log_out() {
-    let (world, dir, chain) = (World::start("").await, tempfile::tempdir().unwrap(), std::sync::Arc::default());
+    let world = World::start("").await;
+    let dir = tempfile::tempdir().unwrap();
+    let chain = std::sync::Arc::default();
     let [phone, extension] = [(); 2].map(|()| crate::phone::phone(dir.path(), Some(&chain)));
     let target =
         PushTarget::Webhook { url: format!("{}/bob", world.hook.server.url()), secret: world.hook.secret().into() };

@@ -150,7 +150,8 @@ async fn the_first_message_of_a_cluster_is_pushed_after_its_leader_dies() {
     let hook = Webhook::start(Http::Any).await;
     let mut cluster = Cluster::start_with(dir.path(), 3, &config(dir.path(), "", &[hook.section(dir.path())]));
     spread(&cluster).await;
-    let (alice, bob) = (Person::sign_up(cluster.node(1), "alice").await, Person::sign_up(cluster.node(1), "bob").await);
+    let alice = Person::sign_up(cluster.node(1), "alice").await;
+    let bob = Person::sign_up(cluster.node(1), "bob").await;
     let target = json!({ "service": "webhook", "url": hook.url(), "secret": hook.secret() });
     bob.register(cluster.node(1), &json!({ "target": target })).await;
     hook.server.hold();
@@ -204,13 +205,15 @@ async fn the_next_leader_sends_the_pushes_of_a_drained_node() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_push_service_that_is_down_does_not_delay_the_others() {
     let dir = tempfile::tempdir().unwrap();
-    let (web, hook) = (WebPush::start(Http::Any).await, Webhook::start(Http::Any).await);
+    let web = WebPush::start(Http::Any).await;
+    let hook = Webhook::start(Http::Any).await;
     let sections = [web.section(dir.path()), hook.section(dir.path())];
     let keys = format!("log_level = \"info,rove_server_services::push=debug\"\n{}", config(dir.path(), "", &sections));
     let mut cluster = Cluster::start_with(dir.path(), 3, &keys);
     spread(&cluster).await;
     let browser = web.subscribe();
-    let (bob, carol) = (Person::sign_up(cluster.node(1), "bob").await, Person::sign_up(cluster.node(1), "carol").await);
+    let bob = Person::sign_up(cluster.node(1), "bob").await;
+    let carol = Person::sign_up(cluster.node(1), "carol").await;
     let target =
         json!({ "service": "webpush", "endpoint": browser.endpoint, "p256dh": browser.p256dh, "auth": browser.auth });
     bob.register(cluster.node(1), &json!({ "target": target })).await;

@@ -44,13 +44,16 @@ async fn delay(world: &World, reader: &str, push: &Value) -> u64 {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_message_reaches_offline_members_through_all_push_services() {
     let dir = tempfile::tempdir().unwrap();
-    let (web, hook) = (WebPush::start(Http::Any).await, Webhook::start(Http::Any).await);
-    let (apns, fcm) = (Apns::start().await, Fcm::start().await);
+    let web = WebPush::start(Http::Any).await;
+    let hook = Webhook::start(Http::Any).await;
+    let apns = Apns::start().await;
+    let fcm = Fcm::start().await;
     let dir = dir.path();
     let sections = [web.section(dir), apns.section(dir), fcm.section(dir), hook.section(dir)];
     let server = Server::start_with(dir, &config(dir, "", &sections));
     let browser = web.subscribe();
-    let (phone, tablet) = (apns.register(), fcm.register());
+    let phone = apns.register();
+    let tablet = fcm.register();
     let targets = [
         json!({ "service": "webpush", "endpoint": browser.endpoint, "p256dh": browser.p256dh, "auth": browser.auth }),
         json!({ "service": "apns", "token": phone, "topic": apns.topic() }),
@@ -60,7 +63,8 @@ async fn a_message_reaches_offline_members_through_all_push_services() {
     let (_, answer) = http3::get(&server, "/v1/push").await;
     assert_eq!(answer["services"], json!(["webpush", "apns", "fcm", "webhook"]));
     let alice = Person::sign_up(&server, "alice").await;
-    let (mut people, mut readers) = (Vec::new(), Vec::new());
+    let mut people = Vec::new();
+    let mut readers = Vec::new();
     for (number, target) in targets.iter().enumerate() {
         let person = Person::sign_up(&server, &format!("friend{number}")).await;
         // The operator does not allow previews.
@@ -201,7 +205,8 @@ async fn members_with_an_open_app_get_the_push_later() {
     let id = at_alice.group(1, "", &[bob.account(), carol.account()]).await;
     let _at_bob = bob.connect(&world.server).await;
     at_alice.say(id, "are you there?", &[]).await;
-    let (first, second) = (world.pushed().await, world.pushed().await);
+    let first = world.pushed().await;
+    let second = world.pushed().await;
     assert_eq!((first.0.as_str(), second.0.as_str()), ("carol", "bob"));
     assert!(delay(&world, &reader, &second.1).await >= 2_000, "{}", second.1);
 }
@@ -244,8 +249,10 @@ async fn a_device_that_ends_its_control_stream_gets_the_push_at_once() {
 async fn a_push_respects_quiet_hours_and_the_choice_of_previews() {
     let world = World::start("preview = true").await;
     let minute = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs() / 60 % 1_440;
-    let (from, to) = ((minute + 1_440 - 120) % 1_440, (minute + 120) % 1_440);
-    let (quiet, open) = (Person::sign_up(&world.server, "quiet").await, Person::sign_up(&world.server, "open").await);
+    let from = (minute + 1_440 - 120) % 1_440;
+    let to = (minute + 120) % 1_440;
+    let quiet = Person::sign_up(&world.server, "quiet").await;
+    let open = Person::sign_up(&world.server, "open").await;
     let hours = json!({ "target": world.target("quiet"), "quiet": { "from": from, "to": to } });
     quiet.register(&world.server, &hours).await;
     open.register(&world.server, &json!({ "target": world.target("open"), "preview": true })).await;
@@ -393,7 +400,8 @@ fn the_advice_for_a_missing_push_key_works() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_badge_and_the_texts_of_a_push_follow_edits_and_deletions() {
     let world = World::start("").await;
-    let (alice, (bob, reader)) = (Person::sign_up(&world.server, "alice").await, world.with_phone("bob").await);
+    let alice = Person::sign_up(&world.server, "alice").await;
+    let (bob, reader) = world.with_phone("bob").await;
     let mut at_alice = alice.connect(&world.server).await;
     let id = at_alice.group(1, "Friends", &[bob.account()]).await;
     let content = json!({ "conversation": id.to_string() });

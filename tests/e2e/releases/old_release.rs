@@ -54,7 +54,8 @@ pub(crate) async fn assert_equal_hashes(cluster: &Cluster) {
     for partition in 0..PARTITIONS {
         let name = |what| format!("rove_partition_{what}{{partition=\"{partition}\"}}");
         let hashes = answered("all nodes resting at one index", async || {
-            let (mut indexes, mut hashes) = (Vec::new(), Vec::new());
+            let mut indexes = Vec::new();
+            let mut hashes = Vec::new();
             for node in cluster.ids() {
                 let mut metrics = Metrics::connect(cluster.node(node)).await;
                 indexes.push(metrics.get(&name("applied_index")).await);

@@ -179,7 +179,9 @@ async fn is_posted(post: Result<PostHandle, Error>) -> bool {
 /// Edits, deletes and reacts in the ways that apply version 10 changes. Returns whether Bob could
 /// delete his message while he was read-only.
 async fn change_messages(alice: &Conversation, bob: &Conversation) -> bool {
-    let (edited, deleted, own) = (say(alice, "a typo").await, say(alice, "a mistake").await, say(bob, "mine").await);
+    let edited = say(alice, "a typo").await;
+    let deleted = say(alice, "a mistake").await;
+    let own = say(bob, "mine").await;
     tokio::join!(wait_for_events(alice, own), wait_for_events(bob, own));
     for seq in [edited, deleted] {
         assert!(is_posted(alice.edit(seq, "better").await).await && is_posted(alice.edit(seq, "best").await).await);

@@ -66,7 +66,8 @@ impl Kotlin {
 
 #[test]
 fn kotlin_and_python_talk_while_a_node_is_killed() {
-    let (test, dir) = ("kotlin_and_python_talk_while_a_node_is_killed", tempfile::tempdir().unwrap());
+    let test = "kotlin_and_python_talk_while_a_node_is_killed";
+    let dir = tempfile::tempdir().unwrap();
     let (Some(kotlin), Some(python)) = (Kotlin::install(test), Python::install(test, dir.path())) else { return };
     talk_while_a_node_is_killed(dir.path(), [&|| kotlin.command("talk.TalkKt"), &|| python.command("talk.py")]);
 }
@@ -76,7 +77,8 @@ fn run(test: &str, class: &str, arguments: &[&str]) {
     let dir = tempfile::tempdir().unwrap();
     let Some(kotlin) = Kotlin::install(test) else { return };
     let server = Server::start(dir.path());
-    let (address, path) = (server.address().to_string(), dir.path().to_str().unwrap());
+    let address = server.address().to_string();
+    let path = dir.path().to_str().unwrap();
     print!("{}", kotlin.run(dir.path(), class, &[&[&address, path], arguments].concat()));
 }
 

@@ -55,7 +55,8 @@ fn file(directory: &Path, end: &str) -> PathBuf {
 fn blocks(page: &str, language: &str) -> Vec<String> {
     let path = rove_tests::folder().join("../docs/sdk").join(page);
     let text = std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
-    let (mut blocks, mut block) = (Vec::new(), None::<String>);
+    let mut blocks = Vec::new();
+    let mut block = None::<String>;
     for line in text.lines() {
         match &mut block {
             Some(_) if line.starts_with("```") => blocks.extend(block.take()),

@@ -21,7 +21,8 @@ impl Python {
         if !tools::has_python(test, "pip") {
             return None;
         }
-        let (wheel, modules) = (file(&packages(test)?, ".whl"), dir.join("modules"));
+        let wheel = file(&packages(test)?, ".whl");
+        let modules = dir.join("modules");
         let pip = ["-m", "pip", "install", "--quiet", "--disable-pip-version-check"];
         // A variable, because an older pip rejects the option.
         let mut python = tools::python();
@@ -56,7 +57,8 @@ const MESSAGES: usize = 60;
 pub(super) fn talk_while_a_node_is_killed(dir: &Path, side: [&dyn Fn() -> Command; 2]) {
     let mut cluster = Cluster::start(dir);
     let start = |command: &dyn Fn() -> Command, node: u64, handle: &str, peer: &str| {
-        let (server, store) = (cluster.address(node).to_string(), dir.join(format!("{handle}.db")));
+        let server = cluster.address(node).to_string();
+        let store = dir.join(format!("{handle}.db"));
         Program::start(command().arg(server).arg(store).args([handle, peer, &MESSAGES.to_string()]))
     };
     let mut sides = [start(side[0], 1, "ann", "ben"), start(side[1], 2, "ben", "ann")];
@@ -97,7 +99,8 @@ fn a_program_that_is_killed_repeatedly_loses_and_duplicates_nothing() {
     let server = Server::start(dir.path());
     let until = KILLS * BETWEEN_KILLS;
     let run = |kill_after: Option<u64>| {
-        let (address, store) = (server.address().to_string(), dir.path().join("eve.db"));
+        let address = server.address().to_string();
+        let store = dir.path().join("eve.db");
         let mut program = Program::start(python.command("endless.py").arg(address).arg(store).arg(until.to_string()));
         let lines = BufReader::new(program.0.stdout.take().expect("it is piped")).lines();
         let lines = lines.map(|line| line.expect("text"));
@@ -127,7 +130,8 @@ fn run(test: &str, program: &str, arguments: &[&str]) {
     let Some(python) = Python::install(test, dir.path()) else { return };
     let server = Server::builder(dir.path()).variable("ROVE_POLICY_SIGNALS", "true").start();
     write_picture(dir.path());
-    let (address, path) = (server.address().to_string(), dir.path().to_str().unwrap());
+    let address = server.address().to_string();
+    let path = dir.path().to_str().unwrap();
     python.run(program, &[&[&address, path], arguments].concat());
 }
 

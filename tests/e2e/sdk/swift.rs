@@ -53,13 +53,15 @@ impl Swift {
 
 /// Runs a program against a new server. Returns its output, or `None` if the test is skipped.
 fn run(test: &str, program: &str) -> Option<String> {
-    let (swift, dir) = (Swift::install(test)?, tempfile::tempdir().unwrap());
+    let swift = Swift::install(test)?;
+    let dir = tempfile::tempdir().unwrap();
     Some(swift.run(&Server::start(dir.path()), dir.path(), program, &[]))
 }
 
 #[test]
 fn swift_and_python_talk_while_a_node_is_killed() {
-    let (test, dir) = ("swift_and_python_talk_while_a_node_is_killed", tempfile::tempdir().unwrap());
+    let test = "swift_and_python_talk_while_a_node_is_killed";
+    let dir = tempfile::tempdir().unwrap();
     let (Some(swift), Some(python)) = (Swift::install(test), Python::install(test, dir.path())) else { return };
     talk_while_a_node_is_killed(dir.path(), [&|| swift.command(dir.path(), "talk"), &|| python.command("talk.py")]);
 }
@@ -126,7 +128,8 @@ async fn an_ios_app_without_entitlements_and_permissions_chats_and_logs_out() {
     let Some(swift) = Swift::install("an_ios_app_without_entitlements_and_permissions_chats_and_logs_out") else {
         return;
     };
-    let (dir, apns) = (tempfile::tempdir().unwrap(), Apns::start().await);
+    let dir = tempfile::tempdir().unwrap();
+    let apns = Apns::start().await;
     let server = Server::start_with(dir.path(), &config(dir.path(), "", &[apns.section(dir.path())]));
     swift.run(&server, dir.path(), "refusals", &[&apns.register()]);
 }
@@ -134,7 +137,8 @@ async fn an_ios_app_without_entitlements_and_permissions_chats_and_logs_out() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_ios_app_shows_a_push_and_sends_the_reply() {
     let Some(swift) = Swift::install("an_ios_app_shows_a_push_and_sends_the_reply") else { return };
-    let (dir, apns) = (tempfile::tempdir().unwrap(), Apns::start().await);
+    let dir = tempfile::tempdir().unwrap();
+    let apns = Apns::start().await;
     let server = Server::start_with(dir.path(), &config(dir.path(), "", &[apns.section(dir.path())]));
     let mut command = swift.command(dir.path(), "push");
     command.env("STAND_IN_GROUPS", GROUP);

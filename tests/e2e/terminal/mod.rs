@@ -47,7 +47,8 @@ async fn burst(chat: &Conversation, numbers: RangeInclusive<u32>, thread: Option
 async fn only_messages_on_a_focused_screen_become_read() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
-    let (alice, bob) = (profile(&server, dir.path(), "alice").await, bob_with_alice(&server).await);
+    let alice = profile(&server, dir.path(), "alice").await;
+    let bob = bob_with_alice(&server).await;
     let options = Options::new(StoreLocation::Memory);
     let phone = Client::log_in(&server.address(), "alice", people::PASSWORD, options).await.unwrap();
     let unread = async |count: u64| {
@@ -101,7 +102,8 @@ async fn only_messages_on_a_focused_screen_become_read() {
 async fn replies_and_edits_survive_restarts_and_an_outage() {
     let dir = tempfile::tempdir().unwrap();
     let mut server = Server::start(dir.path());
-    let (alice, bob) = (profile(&server, dir.path(), "alice").await, bob_with_alice(&server).await);
+    let alice = profile(&server, dir.path(), "alice").await;
+    let bob = bob_with_alice(&server).await;
     let question = say(&bob, "Lunch?").await;
     let mut window = Window::open(&alice, "bob").await;
     window.shows("bob   Lunch?").await;
@@ -132,7 +134,8 @@ async fn replies_and_edits_survive_restarts_and_an_outage() {
 async fn a_chat_beyond_the_first_hundred_is_counted_and_found() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
-    let (alice, direct) = (profile(&server, dir.path(), "alice").await, bob_with_alice(&server).await);
+    let alice = profile(&server, dir.path(), "alice").await;
+    let direct = bob_with_alice(&server).await;
     let bob = direct.client();
     let members = [bob.find_accounts(&["alice"]).await.unwrap()[0].account];
     let old = bob.open_conversation(bob.create_group("Old Café", &members).await.unwrap()).await.unwrap();

@@ -38,7 +38,8 @@ impl Window {
         command.args(["-qec", &line, "/dev/null"]).stdin(Stdio::piped()).stdout(Stdio::piped());
         command.env("SHELL", "/bin/sh").env("PROGRAM", binary("rove")).env("FOLDER", folder).env("TEXT", text);
         let mut script = command.spawn().expect("`script` is installed");
-        let (mut stdout, (sender, chunks)) = (script.stdout.take().unwrap(), mpsc::channel());
+        let mut stdout = script.stdout.take().unwrap();
+        let (sender, chunks) = mpsc::channel();
         std::thread::spawn(move || {
             let mut chunk = [0; 4096];
             while let Ok(length @ 1..) = stdout.read(&mut chunk) {
@@ -64,7 +65,8 @@ impl Window {
     /// Returns the screen. Among the escape sequences of the chat, only `H` places text.
     pub(super) fn screen(&mut self) -> String {
         self.output.extend(self.chunks.try_iter().flatten());
-        let (mut cells, mut at) = (vec![' '; COLUMNS * ROWS], 0);
+        let mut cells = vec![' '; COLUMNS * ROWS];
+        let mut at = 0;
         for part in without_links(&String::from_utf8_lossy(&self.output)).split("\x1b[") {
             let Some((numbers, text)) = part.split_once(|letter: char| letter.is_ascii_alphabetic()) else { continue };
             if let Some((row, column)) = numbers.split_once(';')

@@ -66,7 +66,8 @@ async fn an_owner_changes_a_password_and_recovers_a_forgotten_one() {
     let codes = within_patience("the codes", phone.recovery_codes(NEW)).await.unwrap();
     assert_eq!(codes.len(), 10);
     let reset = |code: &str, password: &'static str| {
-        let (address, code) = (server.address(), code.to_lowercase());
+        let address = server.address();
+        let code = code.to_lowercase();
         async move { within_patience("a reset", Client::reset_password(&address, &code, password)).await }
     };
     assert_eq!(reset(&codes[3], PASSWORD).await.unwrap(), "alice");
@@ -138,7 +139,8 @@ async fn sign_up_can_need_an_invitation_or_be_closed() {
     let dir = tempfile::tempdir().unwrap();
     let mut server = Server::builder(dir.path()).variable("ROVE_ACCOUNTS_SIGN_UP", "invitation").start();
     let enter = |server: &Server, handle: &'static str, invitation: Option<String>| {
-        let (address, options) = (server.address(), Options::new(StoreLocation::Memory));
+        let address = server.address();
+        let options = Options::new(StoreLocation::Memory);
         let options = Options { invitation, ..options };
         async move { within_patience("an answer", Client::sign_up(&address, handle, PASSWORD, options)).await }
     };
@@ -179,7 +181,9 @@ async fn rove_7_11_1_an_export_has_everything_that_an_account_may_see() {
     carol.change_members(group, &[(alice.account(), Role::None)]).await.unwrap();
     let after = say(&at_carol, "she has left").await;
 
-    let (mut lines, mut next, mut pages) = (Vec::new(), None, 0);
+    let mut lines = Vec::new();
+    let mut next = None;
+    let mut pages = 0;
     loop {
         let page = within_patience("a page", alice.export(next.as_deref())).await.unwrap();
         lines.extend(page.lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()));

@@ -43,8 +43,10 @@ async fn a_block_survives_a_restart_and_a_report_reaches_the_operator() {
     let dir = tempfile::tempdir().unwrap();
     let mut server =
         tokio::task::block_in_place(|| Server::builder(dir.path()).variable("ROVE_ACCOUNTS_CONSENT", "ask").start());
-    let (alice, mallory) = (Person::sign_up(&server, "alice").await, Person::sign_up(&server, "mallory").await);
-    let (mut a, mut m) = (alice.connect(&server).await, mallory.connect(&server).await);
+    let alice = Person::sign_up(&server, "alice").await;
+    let mallory = Person::sign_up(&server, "mallory").await;
+    let mut a = alice.connect(&server).await;
+    let mut m = mallory.connect(&server).await;
     let id = direct(&mut m, alice.account()).await;
     let seq = m.say(id, "buy my coins", &[]).await;
     let report = Report {
@@ -60,7 +62,8 @@ async fn a_block_survives_a_restart_and_a_report_reaches_the_operator() {
     server.kill();
 
     tokio::task::block_in_place(|| server.restart_with_variable("ROVE_ACCOUNTS_CONSENT", "ask"));
-    let (mut a, mut m) = (alice.connect(&server).await, mallory.connect(&server).await);
+    let mut a = alice.connect(&server).await;
+    let mut m = mallory.connect(&server).await;
     assert_eq!(m.say(id, "hello?", &[]).await, Seq(3), "mallory notices nothing");
     let refused = a.request(Method::CreateDirect, CreateDirect { peer: mallory.account() }.encode_body()).await;
     let info = ConversationInfo::decode_body(refused.body).unwrap();
@@ -121,7 +124,8 @@ async fn all_devices_agree_on_a_request_and_on_a_block() {
     let laptop =
         Client::log_in(&server.address(), "alice", PASSWORD, Options::new(StoreLocation::Memory)).await.unwrap();
     let theirs = chat(&mallory, "alice").await;
-    let (id, by) = (theirs.id(), mallory.account());
+    let id = theirs.id();
+    let by = mallory.account();
     for _ in 0..10 {
         say(&theirs, "before").await;
     }
@@ -151,7 +155,8 @@ async fn an_invited_account_joins_and_hides_a_blocked_member() {
     let (server, mallory) = server_and_mallory(dir.path()).await;
     let store = StoreLocation::File(dir.path().join("alice.db"));
     let alice = sign_up_with(&server, "alice", store.clone()).await;
-    let (id, by) = (mallory.create_group("Boats", &[alice.account()]).await.unwrap(), mallory.account());
+    let id = mallory.create_group("Boats", &[alice.account()]).await.unwrap();
+    let by = mallory.account();
     let theirs = mallory.open_conversation(id).await.unwrap();
     standing_becomes(&alice, id, Standing::Request(by)).await;
     let ours = alice.open_conversation(id).await.unwrap();
@@ -179,7 +184,8 @@ async fn rove_6_11_15_invitations_of_a_blocked_account_stay_hidden_after_the_blo
     let dir = tempfile::tempdir().unwrap();
     let (server, mallory) = server_and_mallory(dir.path()).await;
     let (phone, carol) = tokio::join!(sign_up(&server, "alice"), sign_up(&server, "carol"));
-    let (alice, by) = (phone.account(), mallory.account());
+    let alice = phone.account();
+    let by = mallory.account();
     let open = mallory.create_group("Open", &[alice]).await.unwrap();
     let declined = mallory.create_group("Declined", &[alice]).await.unwrap();
     let welcome = carol.create_group("Welcome", &[alice]).await.unwrap();

@@ -141,7 +141,8 @@ async fn one_id_token_adds_a_limited_number_of_devices() {
     log_in(&server, &token, None).await.unwrap();
     server.kill();
     server.restart_with_variable("ROVE_ACCOUNTS_RATE_LIMITS", "true");
-    let (body, mut devices) = (json!({ "id_token": token }), 0);
+    let body = json!({ "id_token": token });
+    let mut devices = 0;
     until("the limit", async || {
         let (status, _) = http3::post(&server, "/v1/log-in/oidc", &body).await;
         devices += u32::from(status == 200);
@@ -287,7 +288,8 @@ async fn errors_the_log_and_the_doctor_give_the_reason_of_the_provider() {
 async fn rove_7_13_3_a_link_needs_both_proofs_and_a_free_identity() {
     let dir = tempfile::tempdir().unwrap();
     let (provider, server) = Provider::start_with(dir.path(), true, "handle = 'app'").await;
-    let (alice, bob) = (sign_up(&server, "alice").await, sign_up(&server, "bob").await);
+    let alice = sign_up(&server, "alice").await;
+    let bob = sign_up(&server, "bob").await;
     let [a, b, c] = ["a", "b", "c"].map(|subject| provider.token(1, subject, "alice"));
     let account = async |token: &str| log_in(&server, token, None).await.ok().map(|client| client.account());
     let carol = log_in(&server, &c, Some("carol")).await.unwrap();
@@ -332,10 +334,12 @@ async fn the_terminal_says_that_a_link_replaces_another() {
 async fn rove_7_13_4_a_password_that_logs_out_devices_ends_the_link() {
     let dir = tempfile::tempdir().unwrap();
     let (provider, server) = Provider::start(dir.path(), false).await;
-    let (alice, thief) = (sign_up(&server, "alice").await, provider.token(1, "thief", ""));
+    let alice = sign_up(&server, "alice").await;
+    let thief = provider.token(1, "thief", "");
     alice.link_identity(PASSWORD, &thief).await.unwrap();
     for log_out_others in [false, true] {
-        let (password, new_password) = (PASSWORD.to_owned(), PASSWORD.to_owned());
+        let password = PASSWORD.to_owned();
+        let new_password = PASSWORD.to_owned();
         alice.change_password(PasswordChange { password, new_password, log_out_others }).await.unwrap();
         assert_eq!(alice.log_in_methods().await.unwrap().is_linked, !log_out_others);
         assert_eq!(log_in(&server, &thief, None).await.is_err(), log_out_others);

@@ -74,7 +74,8 @@ async fn a_new_device_shows_the_same_numbers_as_one_with_all_events() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
     let (alice, bob, id) = alice_and_bob(&server).await;
-    let (at_alice, at_bob) = (alice.open_conversation(id).await.unwrap(), bob.open_conversation(id).await.unwrap());
+    let at_alice = alice.open_conversation(id).await.unwrap();
+    let at_bob = bob.open_conversation(id).await.unwrap();
     // Bob's messages have the seqs 2, 4, 6 and 8.
     for _ in 0..4 {
         say(&at_bob, "are you there, @alice?").await;

@@ -10,7 +10,8 @@ use rove_tests::{Cluster, Rove, Server, within_patience};
 
 /// Waits until a device of the account has stored a message that it has not read.
 async fn wait_for_delivery(conversation: &Conversation, account: AccountId, seq: Seq) {
-    let (mut feed, mut people) = (conversation.people(), Vec::<rove_client::Person>::new());
+    let mut feed = conversation.people();
+    let mut people = Vec::<rove_client::Person>::new();
     within_patience("the delivery", async {
         while !people.iter().any(|one| one.account == account && one.delivered >= seq && one.read < seq) {
             feed.next().await.unwrap().into_iter().for_each(|change| change.apply(&mut people));
@@ -23,7 +24,8 @@ async fn wait_for_delivery(conversation: &Conversation, account: AccountId, seq:
 async fn a_delivery_crosses_nodes_without_an_open_conversation() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = Cluster::start(dir.path());
-    let (alice, bob) = (sign_up(cluster.node(1), "alice").await, sign_up(cluster.node(2), "bob").await);
+    let alice = sign_up(cluster.node(1), "alice").await;
+    let bob = sign_up(cluster.node(2), "bob").await;
     let id = alice.create_direct("bob").await.unwrap();
     let chat = alice.open_conversation(id).await.unwrap();
     wait_for_delivery(&chat, bob.account(), say(&chat, "hello").await).await;
@@ -53,7 +55,8 @@ async fn the_command_people_finds_members_by_name() {
         let output = eve.run(line, 0);
         (String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap())
     };
-    let (ben, _stranger) = (sign_up(&server, "ben").await, sign_up(&server, "okapi").await);
+    let ben = sign_up(&server, "ben").await;
+    let _stranger = sign_up(&server, "okapi").await;
     ben.set_name("Ben Okafor").await.unwrap();
     rove("new-group Lunch ben");
 

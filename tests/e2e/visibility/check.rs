@@ -109,7 +109,8 @@ async fn compare(world: &mut World, places: &[Place]) -> Result<(), Vec<Fault>> 
         within_patience("the new messages", world.person(who).device(kind).client.decrypted()).await.unwrap();
     }
     let is_final = |fault: &Fault| matches!(fault, Fault::More(_, _, Some(Why::Absent | Why::MessageHidden)));
-    let (mut all, mut since) = (Vec::new(), Instant::now());
+    let mut all = Vec::new();
+    let mut since = Instant::now();
     for &place in places {
         if all.is_empty() {
             since = Instant::now();
@@ -132,7 +133,8 @@ async fn differences(world: &mut World, place: Place) -> Vec<Fault> {
         Ok(found) => found,
         Err(error) => return vec![Fault::Unreadable(place, error.to_string())],
     };
-    let (model, person) = (&world.expected.model, world.people.get(&who));
+    let model = &world.expected.model;
+    let person = world.people.get(&who);
     let loaded = person.and_then(|person| person.loaded.get(&kind)).cloned().unwrap_or_default();
     let Bounds { must, mut may } = world.expected.bounds(place, &loaded);
     if (outlet, kind) == (Outlet::Store, Kind::Desk) {
@@ -150,7 +152,8 @@ fn the_first_histories_meet_every_rule_and_outlet() {
     use super::model::PEOPLE;
 
     let others = [Outlet::OpenTimelines, Outlet::Notification, Outlet::Webhook];
-    let (mut idle, mut reasons) = ([CLOSED, OPENING, OF_ACCOUNT, &others].concat(), BTreeSet::new());
+    let mut idle = [CLOSED, OPENING, OF_ACCOUNT, &others].concat();
+    let mut reasons = BTreeSet::new();
     for seed in super::FIRST {
         let mut expected = super::expected::Expected::new();
         for step in super::history(seed, |_, _| true) {

@@ -116,7 +116,8 @@ pub(super) async fn link(server: &Server, old: &Client, dir: &Path) -> Device {
 
 impl Person {
     pub(super) async fn sign_up(server: &Server, pushes: &Webhook, secret: &str, dir: &Path, who: Who) -> Self {
-        let (address, handle) = (server.address(), handle(who));
+        let address = server.address();
+        let handle = handle(who);
         let home = dir.join(&handle);
         let desk = Client::sign_up(&address, &handle, PASSWORD, options(&home.join("Desk"))).await.unwrap();
         desk.enable_encryption().await.unwrap();

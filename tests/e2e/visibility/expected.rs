@@ -128,7 +128,8 @@ impl Expected {
     /// Returns whether an outlet may have a text, and whether it must have it in that case.
     fn judge(&self, outlet: Outlet, who: Who, text: &Text, is_loaded: bool) -> (bool, bool) {
         let model = &self.model;
-        let (has, shows) = (model.denies(who, text).is_none(), model.shows(who, text));
+        let has = model.denies(who, text).is_none();
+        let shows = model.shows(who, text);
         let is_member = model.rank(who, text.room).is_some();
         let is_version = !text.is_reaction();
         let is_excerpt = is_version && !text.room.is_encrypted();

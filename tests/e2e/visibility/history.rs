@@ -62,7 +62,8 @@ impl Author {
 
     /// Picks a text that has reached an account. Now and then it is one that does not last.
     fn target(&mut self, who: Who, wanted: impl Fn(&Model, &Text) -> bool) -> Option<Token> {
-        let (model, takes_any) = (&self.model, self.rng.chance(250));
+        let model = &self.model;
+        let takes_any = self.rng.chance(250);
         let knows = |text: &Text| text.audience.contains(&who) && model.texts[&text.message].audience.contains(&who);
         let all = model.select(|text| knows(text) && wanted(model, text) && (takes_any || model.lasts(text.token)));
         self.rng.pick(&Vec::from_iter(all))

@@ -233,7 +233,8 @@ impl Model {
     }
 
     pub(super) fn apply(&mut self, step: Step) {
-        let (is_refused, last_check) = (self.allows(step) == Some(false), self.last_check);
+        let is_refused = self.allows(step) == Some(false);
+        let last_check = self.last_check;
         match step {
             Step::Write(author, room, form) => self.write(author, room, form, is_refused),
             Step::Delete(_, token) if !is_refused => self.end(Why::Deleted, |text| text.token == token),

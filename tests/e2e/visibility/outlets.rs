@@ -34,7 +34,8 @@ pub(super) async fn read(world: &mut World, outlet: Outlet, who: Who, kind: Kind
             }
         }
         Outlet::Notification => {
-            let (access, dir) = (&world.people[&who].access, tempfile::tempdir().unwrap());
+            let access = &world.people[&who].access;
+            let dir = tempfile::tempdir().unwrap();
             for id in world.ids.values() {
                 let push = json!({ "content": { "conversation": id.to_string(), "seq": 1, "push": "" } }).to_string();
                 texts.extend(in_value(&read_notification(access, push.as_bytes(), dir.path(), PATIENCE).await?));
@@ -74,7 +75,8 @@ async fn in_conversation(world: &World, outlet: Outlet, room: Room, chat: &Conve
 
 async fn threads(world: &mut World, who: Who, kind: Kind) -> Result<Tokens, Error> {
     for root in world.expected.roots(who) {
-        let (id, seq) = (world.ids[&world.expected.model.texts[&root].room], world.seqs[&root]);
+        let id = world.ids[&world.expected.model.texts[&root].room];
+        let seq = world.seqs[&root];
         let device = world.person(who).device(kind);
         if let Entry::Vacant(closed) = device.threads.entry(root) {
             closed.insert(Screen::new(device.client.open_conversation(id).await?.thread(seq).await?).await?);
@@ -84,7 +86,8 @@ async fn threads(world: &mut World, who: Who, kind: Kind) -> Result<Tokens, Erro
 }
 
 async fn search(client: &Client) -> Result<Tokens, Error> {
-    let (mut query, mut texts) = (SearchQuery::new(WORD), Tokens::new());
+    let mut query = SearchQuery::new(WORD);
+    let mut texts = Tokens::new();
     loop {
         let step = client.accepting(rove_client::Risk::Disclosure).search_history(&query).await?;
         texts.extend(in_value(&step.messages));
@@ -94,7 +97,8 @@ async fn search(client: &Client) -> Result<Tokens, Error> {
 }
 
 async fn export(client: &Client) -> Result<Tokens, Error> {
-    let (mut after, mut texts) = (None::<String>, Tokens::new());
+    let mut after = None::<String>;
+    let mut texts = Tokens::new();
     loop {
         let page = client.export(after.as_deref()).await?;
         texts.extend(in_value(&page.lines));

@@ -55,7 +55,8 @@ fn role(rank: Option<Rank>) -> Role {
 
 impl World {
     pub(super) async fn start(program: &Path) -> Self {
-        let (dir, hook) = (tempfile::tempdir().unwrap(), Webhook::start(Http::Any).await);
+        let dir = tempfile::tempdir().unwrap();
+        let hook = Webhook::start(Http::Any).await;
         let home = dir.path();
         let keys = format!("notification_previews = true\n{}", config(home, "preview = true", &[hook.section(home)]));
         let server = block_in_place(|| {
@@ -92,7 +93,8 @@ impl World {
 
     async fn create(&self, room: Room) -> Result<ConversationId, Error> {
         let [creator, other] = room.founders();
-        let (desk, other) = (self.desk(creator), self.accounts[&other]);
+        let desk = self.desk(creator);
+        let other = self.accounts[&other];
         let id = match room {
             Room::Group => desk.create_group("plain", &[other]).await?,
             Room::SecretGroup => desk.create_encrypted_group("secret", &[other]).await?,
@@ -129,9 +131,11 @@ impl World {
 
     /// Waits until the list of a device has the heads, roles and settings of the model.
     pub(super) async fn informed(&self, who: Who, kind: Kind) {
-        let (model, client) = (&self.expected.model, &self.people[&who].devices[&kind].client);
+        let model = &self.expected.model;
+        let client = &self.people[&who].devices[&kind].client;
         for room in model.rooms(who) {
-            let (rank, head) = (model.rank(who, room), self.last_seq(who, room));
+            let rank = model.rank(who, room);
+            let head = self.last_seq(who, room);
             let is_current = |it: ConversationSummary| {
                 let has_settings = it.is_encrypted() == room.is_encrypted()
                     && it.settings.keep_s().is_some() == model.timers.contains(&room)
@@ -148,7 +152,8 @@ impl World {
     pub(super) async fn read_all(&mut self, who: Who, kind: Kind) {
         self.informed(who, kind).await;
         for room in self.expected.model.rooms(who) {
-            let (id, last) = (self.ids[&room], self.last_seq(who, room));
+            let id = self.ids[&room];
+            let last = self.last_seq(who, room);
             let device = self.person(who).device(kind);
             device.enter(room, id).await;
             let (chat, screen) = device.open.get_mut(&room).unwrap();
@@ -169,7 +174,8 @@ impl World {
     pub(super) async fn take(&mut self, step: Step) -> Result<(), ErrorCode> {
         let (chat, post) = match step {
             Step::Write(who, room, form) => {
-                let (chat, token) = (self.chat(who, room), self.expected.model.now);
+                let chat = self.chat(who, room);
+                let token = self.expected.model.now;
                 let post = self.write(&chat, &tokens::text(token, form), form).await;
                 let seq = self.outcome(&chat, post).await.inspect_err(|_| _ = self.person(who).unsent.insert(token))?;
                 self.seqs.insert(token, seq);
@@ -253,7 +259,9 @@ impl World {
             Step::Report(who, token) => {
                 let (chat, seq) = self.locate(who, token);
                 let account = self.accounts[&self.expected.model.texts[&token].author];
-                let (conversation, reason, comment) = (chat.id(), ReportReason::Spam, handle(who));
+                let conversation = chat.id();
+                let reason = ReportReason::Spam;
+                let comment = handle(who);
                 self.desk(who)
                     .accepting(rove_client::Risk::Disclosure)
                     .report(Report { conversation, account, messages: vec![seq], reason, comment })

@@ -66,7 +66,8 @@ fn proofs() -> BTreeMap<String, Vec<String>> {
     rows.map(|row| {
         let cells: Vec<&str> = row.split(" | ").collect();
         assert_eq!(cells.len(), 4, "ROVE-{row}");
-        let (id, tests) = (cells[0], cells[3]);
+        let id = cells[0];
+        let tests = cells[3];
         let names: Vec<_> = tests.split('`').skip(1).step_by(2).map(str::to_owned).collect();
         assert!(tests == "none" || !names.is_empty(), "ROVE-{id}: {tests}");
         (id.to_owned(), names)

@@ -112,7 +112,8 @@ fn request(server: &Server, arguments: &str) -> (String, String) {
 
 /// Returns whether `path` matches a path of the table, in which `{id}` matches anything.
 fn is_at(path: &str, row: &str) -> bool {
-    let (path, row): (Vec<&str>, Vec<&str>) = (path.split('/').collect(), row.split('/').collect());
+    let path: Vec<&str> = path.split('/').collect();
+    let row: Vec<&str> = row.split('/').collect();
     path.len() == row.len() && path.iter().zip(&row).all(|(part, named)| named.starts_with('{') || part == named)
 }
 
@@ -131,7 +132,8 @@ fn every_example_of_the_http_document_runs_as_written() {
         return;
     }
     let document = document();
-    let (blocks, table) = (blocks(&document), table(&document));
+    let blocks = blocks(&document);
+    let table = table(&document);
     let shell: Vec<&Block> = blocks.iter().filter(|block| block.language == "sh").collect();
     assert!(shell.len() > 8 && table.len() > 10, "the examples and the table are found");
     for version in ["--http1.1", "--http2"] {
@@ -142,7 +144,8 @@ fn every_example_of_the_http_document_runs_as_written() {
         let printed = run(&server, version, &dir, &shell);
 
         // A response follows the commands that return it.
-        let (mut at, mut answers) = (None, 0);
+        let mut at = None;
+        let mut answers = 0;
         for block in &blocks {
             match block.language.as_str() {
                 "sh" => at = Some(at.map_or(0, |at| at + 1)),

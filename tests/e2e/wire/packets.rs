@@ -49,7 +49,8 @@ async fn a_message_with_typing_and_its_receipt_needs_few_datagrams() {
     };
     let (alice, bob) = tokio::join!(sign_up("alice"), sign_up("bob"));
     let id = alice.create_direct("bob").await.unwrap();
-    let (hers, his) = (alice.open_conversation(id).await.unwrap(), bob.open_conversation(id).await.unwrap());
+    let hers = alice.open_conversation(id).await.unwrap();
+    let his = bob.open_conversation(id).await.unwrap();
     wait_for_events(&his, say(&hers, "Hello").await).await;
     wait_for_events(&hers, say(&his, "Hello").await).await;
 
@@ -60,7 +61,8 @@ async fn a_message_with_typing_and_its_receipt_needs_few_datagrams() {
         turn(&hers, &his).await;
         turn(&his, &hers).await;
         let after = counts().await;
-        let (datagrams, syncs) = (after.0 - before.0, after.1 - before.1);
+        let datagrams = after.0 - before.0;
+        let syncs = after.1 - before.1;
         eprintln!("two messages: {datagrams} datagrams, {syncs} syncs");
         assert!(datagrams >= 8 && syncs >= 2, "the counters miss the messages");
         datagrams <= 2 * DATAGRAMS && syncs <= 2 * SYNCS
@@ -92,11 +94,13 @@ async fn posts_to_a_single_node_do_not_wake_its_replica_thread() {
     let (alice, _bob) = tokio::join!(sign_up("alice"), sign_up("bob"));
     let hers = alice.open_conversation(alice.create_direct("bob").await.unwrap()).await.unwrap();
     until("posts within the limit", async || {
-        let (start, before) = (std::time::Instant::now(), sleeps(server.pid(), "rove-replicas"));
+        let start = std::time::Instant::now();
+        let before = sleeps(server.pid(), "rove-replicas");
         for _ in 0..POSTS {
             say(&hers, "Hello").await;
         }
-        let (woken, ticks) = (sleeps(server.pid(), "rove-replicas") - before, start.elapsed().as_millis() / TICK_MS);
+        let woken = sleeps(server.pid(), "rove-replicas") - before;
+        let ticks = start.elapsed().as_millis() / TICK_MS;
         eprintln!("{POSTS} posts and {ticks} ticks: {woken} wake-ups");
         woken <= 2 * ticks + POSTS / 2
     })

@@ -108,7 +108,8 @@ fn describe_change(change: &Change) -> String {
 fn hide_long_bytes(mut text: &str) -> String {
     let mut shown = String::new();
     while let Some((before, rest)) = text.split_once('"') {
-        let (mut end, mut length) = (0, 0);
+        let mut end = 0;
+        let mut length = 0;
         loop {
             end += match rest.as_bytes()[end..] {
                 [] | [b'"', ..] => break,

@@ -13,7 +13,8 @@ pub struct Violation {
 
 impl std::fmt::Display for Violation {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (seconds, micros) = (self.at_us / 1_000_000, self.at_us % 1_000_000);
+        let seconds = self.at_us / 1_000_000;
+        let micros = self.at_us % 1_000_000;
         write!(f, "{} at {seconds}.{micros:06} s: {}", self.invariant, self.what)
     }
 }
@@ -52,7 +53,8 @@ impl Checker {
     }
 
     fn each(&mut self, mut look: impl FnMut(&mut dyn Invariant) -> Result<(), String>) {
-        let (at_us, violations) = (self.at_us, &mut self.violations);
+        let at_us = self.at_us;
+        let violations = &mut self.violations;
         self.watching.retain_mut(|invariant| match look(invariant.as_mut()) {
             Ok(()) => true,
             Err(what) => {

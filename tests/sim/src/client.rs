@@ -133,7 +133,8 @@ pub fn message_of(event: &Event) -> Message {
 
 impl Client {
     pub fn new(number: u64, account: AccountId, group: Group) -> Self {
-        let (id, actor) = (ClientId(number), Actor { account, device: DeviceId(number) });
+        let id = ClientId(number);
+        let actor = Actor { account, device: DeviceId(number) };
         let device = Device::new(id, actor, Some(group.conversation));
         Self {
             id,
@@ -150,7 +151,8 @@ impl Client {
 
     /// Returns the record that introduces the client.
     pub fn introduce(&self) -> Record {
-        let (client, account) = (self.id, self.actor.account);
+        let client = self.id;
+        let account = self.actor.account;
         Record::Client { client, account, conversation: self.group.conversation }
     }
 
@@ -175,7 +177,8 @@ impl Client {
 
     pub fn describe_state(&self) -> String {
         let describe = |conv: &Conversation| {
-            let (outbox, held) = (&conv.outbox, &conv.row.held);
+            let outbox = &conv.outbox;
+            let held = &conv.row.held;
             format!(
                 "{} queued, {} in flight, cursor {}, head {}",
                 outbox.queued(),

@@ -250,7 +250,8 @@ impl LogDisk {
                     kept.entries.pop_back();
                 }
             }
-            let (has, had) = (kept.watermark(), self.watermarks.get(partition).copied().unwrap_or_default());
+            let has = kept.watermark();
+            let had = self.watermarks.get(partition).copied().unwrap_or_default();
             let voted = has.term > had.term || (has.term == had.term && (had.vote == 0 || has.vote == had.vote));
             if !voted || (has.last_term, has.last) < (had.last_term, had.last) {
                 return Err(format!(

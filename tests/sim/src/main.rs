@@ -110,7 +110,8 @@ impl<S: Simulation> Arguments<S> {
             first.faults,
             first.bug.map_or_else(String::new, |bug| format!(", planted bug {}", bug.name())),
         )?;
-        let (begun, mut last_printed) = (Instant::now(), Instant::now());
+        let begun = Instant::now();
+        let mut last_printed = Instant::now();
         for done in 0..self.runs {
             if !holds(OptionsOf { seed: first.seed + done * self.every, ..first }) {
                 break;

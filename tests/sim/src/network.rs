@@ -273,7 +273,8 @@ mod tests {
 
     #[test]
     fn a_path_that_is_blocked_one_way_loses_datagrams_one_way() {
-        let (mut rng, mut fired) = (Rng::new(1), Fired::default());
+        let mut rng = Rng::new(1);
+        let mut fired = Fired::default();
         let mut network = Network::new(100);
         network.block(7, Fault::OneWay, [(A, B)]);
         assert!(network.datagram(A, B, &mut rng, &mut fired).is_empty());
@@ -285,7 +286,8 @@ mod tests {
 
     #[test]
     fn a_connection_keeps_order_and_a_cut_loses_its_messages() {
-        let (mut rng, mut fired) = (Rng::new(1), Fired::default());
+        let mut rng = Rng::new(1);
+        let mut fired = Fired::default();
         let mut network = Network::new(100);
         assert_eq!(network.ordered(0, A, B, &mut rng, &mut fired), None, "there is no connection yet");
         assert_eq!(network.look_after_connections(0, &[A, B]), [LinkUp { one: A, other: B }]);

@@ -222,14 +222,16 @@ impl Plan {
                 chosen = chosen.with(*fault);
             }
         }
-        let (first, apart) = (rng.below(3), rng.between(1, 4));
+        let first = rng.below(3);
+        let apart = rng.between(1, 4);
         // Each node has its own fixed time-out, so that elections end. Some are so close that two
         // nodes stand for election at once.
         let ticks = |node: u64| usize::try_from(10 + apart * ((node + first) % 3)).unwrap_or(10);
         let longest = usize::try_from(10 + apart * 3).unwrap_or(10);
         let clients = rng.between(3, 6);
         let faults = options.faults_of_run(chosen);
-        let (short, few) = (rng.chance(600), rng.between(2, 24));
+        let short = rng.chance(600);
+        let few = rng.between(2, 24);
         let short = (short && faults.iter().any(|fault| WITH_SNAPSHOTS.contains(&fault))).then_some(few);
         let mut plan = Self {
             faults,

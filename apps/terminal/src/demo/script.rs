@@ -57,7 +57,8 @@ impl Line {
     }
 
     pub(super) fn print(&self, who: &str) {
-        let (acknowledged, delivered) = (millis(self.acknowledged), millis(self.delivered));
+        let acknowledged = millis(self.acknowledged);
+        let delivered = millis(self.delivered);
         tell!("{:>4}  {who:5}  {acknowledged:>6.2} ms  {delivered:>6.2} ms  {}", self.seq, self.text);
     }
 }
@@ -190,7 +191,8 @@ pub(super) async fn report(
     let last = acknowledged_messages.keys().next_back().copied().unwrap_or_default();
     wait_for_event(&alice.conversation, last).await?;
     wait_for_event(&bob.conversation, last).await?;
-    let (of_alice, of_bob) = (read(&alice.conversation).await?, read(&bob.conversation).await?);
+    let of_alice = read(&alice.conversation).await?;
+    let of_bob = read(&bob.conversation).await?;
     trips.sort_unstable();
     let at = |share: usize| trips.get(trips.len() * share / 100).copied().map_or(0.0, millis);
 

@@ -389,7 +389,8 @@ pub fn short_time(ms: u64) -> String {
 
 /// Returns the reactions that fit into one row, and the number of the others.
 fn reactions(item: &Item, room: usize, dots: &str) -> String {
-    let (mut row, count) = (String::new(), item.reactions.len());
+    let mut row = String::new();
+    let count = item.reactions.len();
     for (index, (reaction, times)) in item.reactions.iter().enumerate() {
         let text = cut(&clean_line(reaction), room / 2, dots);
         let text = if *times > 1 { format!("{text} {times}") } else { text };

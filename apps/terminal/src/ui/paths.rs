@@ -12,7 +12,9 @@ pub(super) fn parse(text: &str) -> Vec<PathBuf> {
     if !text.starts_with(['\'', '"']) && !text.contains('\\') {
         return (!text.is_empty()).then(|| text.into()).into_iter().collect();
     }
-    let (mut words, mut word, mut quote) = (Vec::new(), String::new(), None);
+    let mut words = Vec::new();
+    let mut word = String::new();
+    let mut quote = None;
     let mut characters = text.chars();
     while let Some(character) = characters.next() {
         match (character, quote) {

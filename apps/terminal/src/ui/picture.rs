@@ -112,7 +112,8 @@ impl Picture {
             let start = index * length as usize / parts;
             start..((index + 1) * length as usize / parts).max(start + 1)
         };
-        let (mut sum, mut count) = ([0_u32; 3], 0);
+        let mut sum = [0_u32; 3];
+        let mut count = 0;
         for y in part(y, self.height) {
             for x in part(x, self.width) {
                 let pixel = self.rgb.iter().skip(3 * (y * self.width as usize + x));

@@ -109,7 +109,9 @@ fn list_lines(state: &State, columns: u16, rows: u16) -> Vec<Line<'static>> {
             .collect();
     }
     let shown = state.pane.as_ref().map(|pane| pane.id);
-    let (mut lines, mut up_to_selected, mut in_requests) = (Vec::new(), 0_usize, false);
+    let mut lines = Vec::new();
+    let mut up_to_selected = 0_usize;
+    let mut in_requests = false;
     if state.finding.is_some() {
         lines.push(Line::styled(format!(" Found: {}", state.rows.len()), dim(state)));
     } else if state.in_archive {
@@ -286,7 +288,8 @@ const LINK_PICTURE_ROWS: usize = 12;
 
 fn render_overlay(state: &State, overlay: &Overlay, frame: &mut Frame<'_>) {
     let area = frame.area();
-    let (columns, rows) = (usize::from(area.width), usize::from(area.height) - 2);
+    let columns = usize::from(area.width);
+    let rows = usize::from(area.height) - 2;
     let sheet = overlay::sheet(overlay, columns - 1, rows);
     frame.render_widget(Clear, area);
     frame.render_widget(Line::styled(format!(" {}", sheet.title), reversed()), Rect { height: 1, ..area });

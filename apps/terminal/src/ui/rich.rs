@@ -47,7 +47,8 @@ pub fn text(spans: &[Span]) -> String {
 
 /// Wraps spans like [`wrap::wrap`]. Each row of a quote begins with `bar`.
 pub fn wrap<'a>(spans: impl IntoIterator<Item = &'a Span>, columns: usize, bar: &str) -> Vec<Vec<Piece>> {
-    let (mut text, mut parts) = (String::new(), Vec::new());
+    let mut text = String::new();
+    let mut parts = Vec::new();
     for span in spans {
         let start = text.len();
         text.push_str(&clean(&span.text));
@@ -55,7 +56,8 @@ pub fn wrap<'a>(spans: impl IntoIterator<Item = &'a Span>, columns: usize, bar: 
     }
     let has_quote = parts.iter().any(|(_, span, _)| span.style.quote);
     let columns = columns.saturating_sub(if has_quote { wrap::width(bar) } else { 0 });
-    let (mut rows, mut end) = (Vec::new(), 0);
+    let mut rows = Vec::new();
+    let mut end = 0;
     for line in wrap::wrap(&text, columns) {
         // Wrapping removes only the white space between two lines.
         let start = end + text[end..].find(&line).unwrap_or_default();

@@ -344,7 +344,8 @@ fn members_changed(author: &str, by: AccountId, changes: &[(AccountId, Role)], n
     let of = |wanted: fn(Role) -> bool| -> Vec<AccountId> {
         changes.iter().filter(|(_, role)| wanted(*role)).map(|(account, _)| *account).collect()
     };
-    let (added, removed) = (of(|role| role != Role::None), of(|role| role == Role::None));
+    let added = of(|role| role != Role::None);
+    let removed = of(|role| role == Role::None);
     let mut parts = Vec::new();
     if changes == [(by, Role::Member)] {
         parts.push("joined".to_owned());

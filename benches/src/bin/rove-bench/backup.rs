@@ -74,7 +74,8 @@ pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError>
 }
 
 async fn measure(binary: &Path, service: &Service, accounts: &[Credentials], args: &Args) -> Result<Report, LoadError> {
-    let (dir, home) = (service.dir(), service.first_home());
+    let dir = service.dir();
+    let home = service.first_home();
     let backups = dir.join("backups");
     let command = |words: &[&str]| {
         let mut command = Command::new(binary);
@@ -95,7 +96,8 @@ async fn measure(binary: &Path, service: &Service, accounts: &[Credentials], arg
         let end = Instant::now() + Duration::from_secs(args.seconds);
         before = post_while(&mut authors, args.rate, || Instant::now() < end).await?;
     }
-    let (pid, runs) = (service.first().pid(), Cell::new(true));
+    let pid = service.first().pid();
+    let runs = Cell::new(true);
     let resident = process::resident(pid).map_err(io("measuring the server"))?;
     let watched = async {
         let ended = peak_memory(pid, back_up()).await;
@@ -112,7 +114,8 @@ async fn measure(binary: &Path, service: &Service, accounts: &[Credentials], arg
     drop(authors);
 
     say("restoring");
-    let (began, restored) = (Instant::now(), dir.join("restored"));
+    let began = Instant::now();
+    let restored = dir.join("restored");
     let mut restore = command(&["restore", "--key", "backup.key", "--listen", "127.0.0.1:0", "--dir"]);
     let (_, restore_memory) = finish(restore.arg(&restored).arg(&backups)).await?;
     let restore_s = began.elapsed().as_secs_f64();
@@ -122,8 +125,10 @@ async fn measure(binary: &Path, service: &Service, accounts: &[Credentials], arg
 
     let number =
         |summary: &Value, key: &str| summary[key].as_f64().ok_or(LoadError::Nothing("a backup has no summary"));
-    let (first_bytes, second_bytes) = (number(&first, "written_bytes")?, number(&second, "written_bytes")?);
-    let (first_ms, second_ms) = (number(&first, "took_ms")?, number(&second, "took_ms")?);
+    let first_bytes = number(&first, "written_bytes")?;
+    let second_bytes = number(&second, "written_bytes")?;
+    let first_ms = number(&first, "took_ms")?;
+    let second_ms = number(&second, "took_ms")?;
     let Args { messages, conversations, rate, seconds } = *args;
     let words =
         format!("{}, {messages} messages of {} bytes in {conversations} conversations", service.words(), sample::TEXT);
@@ -192,7 +197,8 @@ async fn keep_alive<T>(authors: &mut [Author], work: impl Future<Output = T>) ->
 async fn fill(authors: &mut [Author], messages: u64, groups: u64) -> Result<(), LoadError> {
     let each = authors.iter_mut().map(async |Author { session, groups: own }| {
         for group in own {
-            let (start, posts) = (Instant::now(), messages / groups + u64::from(group.number < messages % groups));
+            let start = Instant::now();
+            let posts = messages / groups + u64::from(group.number < messages % groups);
             let schedule = Schedule::new(start, run::AT_ONCE, posts).map_err(io("making a schedule"))?;
             group.post(session, schedule, Span::new(start, Duration::ZERO, Duration::ZERO)).await?;
             session.heartbeat();
@@ -248,7 +254,8 @@ async fn finish(command: &mut Command) -> Result<(Value, u64), LoadError> {
 
 /// Awaits `work`, and returns the largest resident memory of a process during that time.
 async fn peak_memory<T>(pid: u32, work: impl Future<Output = Result<T, LoadError>>) -> Result<(T, u64), LoadError> {
-    let (mut work, mut peak) = (std::pin::pin!(work), 0);
+    let mut work = std::pin::pin!(work);
+    let mut peak = 0;
     loop {
         peak = peak.max(process::resident(pid).unwrap_or(0));
         if let Ok(ended) = tokio::time::timeout(SAMPLE_EVERY, &mut work).await {

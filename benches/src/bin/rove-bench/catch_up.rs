@@ -116,7 +116,8 @@ pub(crate) async fn fill(conversation: &mut Conversation, posts: u64) -> Result<
 
 /// Returns the conversations with new events, and their heads.
 async fn inbox(session: &Session) -> Result<Vec<(ConversationId, Seq)>, LoadError> {
-    let (mut inbox, mut lines) = (session.open_inbox().await?, Vec::new());
+    let mut inbox = session.open_inbox().await?;
+    let mut lines = Vec::new();
     loop {
         match inbox.next(InboxDown::decode, "the inbox").await? {
             InboxDown::InboxLine(line) => lines.push((line.conversation, line.head)),

@@ -56,7 +56,8 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
     }
     run::at_rest(service).await?;
     let what = format!("{}, {} conversations against {FEW}, without news", service.words(), args.conversations);
-    let (mut report, mut all) = (Report::new("connect", what), Vec::new());
+    let mut report = Report::new("connect", what);
+    let mut all = Vec::new();
     for ((app, conversations), key) in apps.iter_mut().zip(["many", "few"]) {
         say(format_args!("connecting with {conversations} conversations: {} s", args.seconds));
         let costs = connect(service, app, Duration::from_secs(args.seconds)).await?;
@@ -82,7 +83,9 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
 
 /// Connects a paused app again and again, and at least once.
 async fn connect(service: &Service, app: &mut App, time: Duration) -> Result<Costs, LoadError> {
-    let (meter, bytes, mut times) = (service.meter()?, app.stream_bytes(), Histogram::new());
+    let meter = service.meter()?;
+    let bytes = app.stream_bytes();
+    let mut times = Histogram::new();
     while times.is_empty() || meter.elapsed() < time {
         let started = Instant::now();
         app.command(Command::Resume)?;
@@ -90,7 +93,8 @@ async fn connect(service: &Service, app: &mut App, time: Duration) -> Result<Cos
         times.record(started.elapsed());
         pause(app).await?;
     }
-    let (usage, count) = (meter.stop().map_err(io("measuring the servers"))?, times.count() as f64);
+    let usage = meter.stop().map_err(io("measuring the servers"))?;
+    let count = times.count() as f64;
     Ok(Costs {
         times,
         bytes: (app.stream_bytes() - bytes) as f64 / count,

@@ -52,7 +52,8 @@ impl Counts {
     pub(crate) fn describe(&self, report: Report, messages: u64) -> Report {
         let Self { before, after, is_cluster } = self;
         let each = |count: u64| count as f64 / messages as f64;
-        let (up, down) = (after.to_servers - before.to_servers, after.to_clients - before.to_clients);
+        let up = after.to_servers - before.to_servers;
+        let down = after.to_clients - before.to_clients;
         let mut report = report
             .number("datagrams of clients", "datagrams", each(up + down))
             .detail("datagrams_to_servers", rounded(each(up)))
@@ -91,12 +92,15 @@ impl ThreadCounts {
         let each = |count: u64| count as f64 / messages as f64;
         let threads = self.after.since(&self.before);
         let sum = |of: fn(&ThreadUsage) -> u64| threads.values().map(of).sum::<u64>();
-        let (voluntary, forced, cpu_ns) = (sum(|one| one.voluntary), sum(|one| one.forced), sum(|one| one.cpu_ns));
+        let voluntary = sum(|one| one.voluntary);
+        let forced = sum(|one| one.forced);
+        let cpu_ns = sum(|one| one.cpu_ns);
         let mut table =
             "\n| thread, for one message | voluntary switches | forced | CPU, µs | share |\n|---|---|---|---|---|\n"
                 .to_owned();
         for (name, usage) in &threads {
-            let (switches, cpu_us) = (usage.voluntary + usage.forced, each(usage.cpu_ns) / 1_000.0);
+            let switches = usage.voluntary + usage.forced;
+            let cpu_us = each(usage.cpu_ns) / 1_000.0;
             if switches * SHOWN_SHARE > voluntary + forced || usage.cpu_ns * SHOWN_SHARE > cpu_ns {
                 // Writing to a `String` does not fail.
                 let _ = writeln!(

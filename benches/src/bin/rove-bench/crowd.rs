@@ -36,7 +36,8 @@ pub(crate) struct Ticket(Arc<Shared>);
 
 impl<T: Send + 'static> Crowd<T> {
     pub(crate) fn new() -> Self {
-        let (connecting, released) = (Semaphore::new(CONNECTING), watch::Sender::new(Instant::now()));
+        let connecting = Semaphore::new(CONNECTING);
+        let released = watch::Sender::new(Instant::now());
         Self { tasks: JoinSet::new(), shared: Arc::new(Shared { connecting, arrived: AtomicUsize::new(0), released }) }
     }
 
@@ -49,8 +50,10 @@ impl<T: Send + 'static> Crowd<T> {
 
     /// Waits until every task is in [`Ticket::meet`], and shows the progress.
     pub(crate) async fn gather(&mut self, what: &str) -> Result<(), LoadError> {
-        let (mut progress, all) = (Progress::new(what), self.tasks.len());
-        let (mut arrived, mut since) = (0, Instant::now());
+        let mut progress = Progress::new(what);
+        let all = self.tasks.len();
+        let mut arrived = 0;
+        let mut since = Instant::now();
         while arrived < all {
             self.during(tokio::time::sleep(POLL_INTERVAL)).await?;
             let now = self.shared.arrived.load(Ordering::Relaxed);

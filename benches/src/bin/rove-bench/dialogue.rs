@@ -61,8 +61,10 @@ pub(crate) async fn run(setup: &Setup) -> Result<Report, LoadError> {
 
 async fn talk(service: &Service) -> Result<Report, LoadError> {
     service.ready().await?;
-    let (hers, his) = (Device::start("Alice")?, Device::start("Bob")?);
-    let (alice, bob) = (hers.sign_up(service, 0, "alice").await?, his.sign_up(service, 1, "bob").await?);
+    let hers = Device::start("Alice")?;
+    let his = Device::start("Bob")?;
+    let alice = hers.sign_up(service, 0, "alice").await?;
+    let bob = his.sign_up(service, 1, "bob").await?;
     tokio::time::sleep(PAUSE).await;
     let id = in_time(alice.create_direct_with(bob.account())).await?;
     let mut people =
@@ -81,7 +83,9 @@ async fn talk(service: &Service) -> Result<Report, LoadError> {
 
 /// The first person types and posts, and the second one reads. Returns the times of the steps.
 async fn turn([speaker, listener]: &[(Device, Conversation); 2], number: u64) -> Result<Value, LoadError> {
-    let (typed, written, shown) = (now()?, speaker.1.clone(), listener.1.clone());
+    let typed = now()?;
+    let written = speaker.1.clone();
+    let shown = listener.1.clone();
     let seq = Seq(written.head().0 + 1);
     let posting = speaker.0.run(async move {
         written.set_typing(true);

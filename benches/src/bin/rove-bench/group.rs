@@ -64,13 +64,16 @@ pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError>
 
 async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Result<Report, LoadError> {
     let dialers = crowd::dialers(service, accounts.len())?;
-    let (group, members) = (run::create_group(&dialers[0], accounts).await?, &accounts[1..]);
+    let group = run::create_group(&dialers[0], accounts).await?;
+    let members = &accounts[1..];
     // Each member reports one post at a time.
     let (shown, mut arrivals) = mpsc::channel(members.len());
-    let (mut crowd, last) = (Crowd::new(), u64::from(args.posts) + 1);
+    let mut crowd = Crowd::new();
+    let last = u64::from(args.posts) + 1;
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
     let runtime = runtime.map_err(io("starting the runtime"))?;
-    let (apart, _thread) = (runtime.handle().clone(), SampleThread(Some(runtime)));
+    let apart = runtime.handle().clone();
+    let _thread = SampleThread(Some(runtime));
     // Sockets and tasks belong to the runtime that is entered when they are created.
     let sampled = members.len().div_ceil(SAMPLE_EVERY);
     let sample_dialers = {
@@ -90,7 +93,8 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
     author.open(group)?;
 
     let [mut in_all, mut in_sample, mut in_one] = [(); 3].map(|()| Histogram::new());
-    let (mut meter, mut progress) = (None, Progress::new("posting"));
+    let mut meter = None;
+    let mut progress = Progress::new("posting");
     for number in 1..=last {
         let posted = Instant::now();
         author.post(&sample::numbered(number))?;

@@ -44,8 +44,11 @@ pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError>
 
 async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Result<Report, LoadError> {
     let dialers = run::dialers(service)?;
-    let (mut sessions, mut inboxes): (Vec<Session>, Vec<Stream>) = (Vec::new(), Vec::new());
-    let (mut before, mut last_beat, mut progress) = (0, Instant::now(), Progress::new("opening sessions"));
+    let mut sessions: Vec<Session> = Vec::new();
+    let mut inboxes: Vec<Stream> = Vec::new();
+    let mut before = 0;
+    let mut last_beat = Instant::now();
+    let mut progress = Progress::new("opening sessions");
     for ((number, credentials), dialer) in (0..).zip(accounts).zip(dialers.iter().cycle()) {
         if number == BEFORE {
             before = at_rest(service).await?;
@@ -74,7 +77,8 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
     }
 
     let each = after.saturating_sub(before) as f64 / f64::from(args.sessions);
-    let (before, after) = (before as f64 / 1e6, after as f64 / 1e6);
+    let before = before as f64 / 1e6;
+    let after = after as f64 / 1e6;
     // This includes the CPU time of the nodes themselves, which `rest` measures.
     let cpu = usage.cpu.as_secs_f64() / usage.elapsed.as_secs_f64() / alive as f64 * 1e6;
     let what = format!("{}, {} sessions, control and inbox streams open", service.words(), args.sessions);
@@ -100,7 +104,8 @@ async fn idle_for(
 ) -> Result<rove_benches::Usage, LoadError> {
     say(format_args!("{} idle sessions: {} s", sessions.len(), time.as_secs()));
     let every = Duration::from_millis(sessions.first().map_or(20_000, |session| session.welcome.heartbeat_ms.into()));
-    let (start, rate) = (Instant::now(), sessions.len() as f64 / every.as_secs_f64());
+    let start = Instant::now();
+    let rate = sessions.len() as f64 / every.as_secs_f64();
     let mut schedule = Schedule::new(start, rate, u64::MAX).map_err(io("making a schedule"))?;
     let meter = service.meter()?;
     let mut next = 0;

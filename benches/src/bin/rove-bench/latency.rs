@@ -70,7 +70,8 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
         let name = run::name(number as u64 + 1);
         let group = alice.create_group(name, [&pair[1]]).await?;
         let writer = WriterId(name);
-        let (posting, listening) = (alice.open(group, writer).await?, bob.open(group, WriterId([255; 16])).await?);
+        let posting = alice.open(group, writer).await?;
+        let listening = bob.open(group, WriterId([255; 16])).await?;
         ready.push((alice, bob, writer, posting, listening));
     }
     let start = Instant::now();

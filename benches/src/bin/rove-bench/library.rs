@@ -14,7 +14,8 @@ pub(crate) const PASSWORD: &str = "correct horse battery";
 pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
 
 pub(crate) fn address(node: &Server) -> ServerAddress {
-    let (host, port) = (node.quic().ip().to_string(), node.quic().port());
+    let host = node.quic().ip().to_string();
+    let port = node.quic().port();
     ServerAddress { host, port, others: Vec::new(), trust: node.trust().clone() }
 }
 

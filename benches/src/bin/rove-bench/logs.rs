@@ -104,7 +104,8 @@ fn parse(text: &str, limit: usize) -> Log {
 }
 
 async fn measure(service: &Service, accounts: &[Credentials], logs: &[Log], rate: u32) -> Result<Report, LoadError> {
-    let (mut crowd, dialers) = (Crowd::new(), crowd::dialers(service, accounts.len())?);
+    let mut crowd = Crowd::new();
+    let dialers = crowd::dialers(service, accounts.len())?;
     // The logs take turns, so line `n` of log `k` is due at step `n × logs + k`.
     let due = |step: usize| Duration::from_secs_f64(step as f64 / f64::from(rate));
     let mut cues = Vec::new();
@@ -158,7 +159,8 @@ async fn direct(start: Instant, rate: u32, logs: &[Log], cues: &[Vec<mpsc::Sende
     let mut progress = Progress::new("replaying");
     for step in 0..steps {
         schedule.next().await;
-        let (line, index) = (step / logs.len(), step % logs.len());
+        let line = step / logs.len();
+        let index = step % logs.len();
         let mut lines = logs[index].lines.iter().skip(line);
         let post = lines.next().map(|(speaker, text)| (speaker, Cue::Post(text.as_str().into())));
         for (speaker, cue) in post.into_iter().chain(lines.next().map(|(speaker, _)| (speaker, Cue::Type))) {
@@ -187,7 +189,8 @@ async fn take_part(
     app.until("presence", |app| app.core().presence().iter().next().is_some()).await?;
     drop(turn);
     let start = app.during(ticket.meet()).await?;
-    let (mut times, mut left) = (Vec::new(), script.values().map(VecDeque::len).sum::<usize>());
+    let mut times = Vec::new();
+    let mut left = script.values().map(VecDeque::len).sum::<usize>();
     let wrong = || LoadError::App("a message is missing, doubled or changed".to_owned());
     while left > 0 {
         tokio::select! {

@@ -191,7 +191,8 @@ fn main() -> ExitCode {
 /// their directories.
 async fn run_until_signal(args: Args) -> Result<ExitCode, LoadError> {
     let listen = |kind| signal(kind).map_err(io("listening for signals"));
-    let (mut interrupt, mut terminate) = (listen(SignalKind::interrupt())?, listen(SignalKind::terminate())?);
+    let mut interrupt = listen(SignalKind::interrupt())?;
+    let mut terminate = listen(SignalKind::terminate())?;
     let mut hang_up = listen(SignalKind::hangup())?;
     let ended_by = tokio::select! {
         outcome = run(args) => return outcome,

@@ -19,7 +19,8 @@ pub(crate) async fn run(setup: &Setup, args: &latency::Args) -> Result<Report, L
     let echoes =
         EchoServer::start().await?.measure(args.writers(), WINDOW, Some(args.rate), &args.times).await?.outcome.times;
     say(format_args!("synced writes to {} file(s) at once", setup.nodes));
-    let (dir, files) = (setup.dir.clone(), usize::from(setup.nodes));
+    let dir = setup.dir.clone();
+    let files = usize::from(setup.nodes);
     let syncs = tokio::task::spawn_blocking(move || disk::majority_syncs(&dir, files, SYNCS)).await;
     let syncs = syncs.map_err(|_| LoadError::Ended("a task of the load"))?.map_err(io("syncing a file"))?;
     let report = latency::run(setup, args).await?;

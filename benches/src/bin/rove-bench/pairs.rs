@@ -67,7 +67,8 @@ pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError>
 }
 
 async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Result<Report, LoadError> {
-    let (mut crowd, dialers) = (Crowd::new(), crowd::dialers(service, accounts.len())?);
+    let mut crowd = Crowd::new();
+    let dialers = crowd::dialers(service, accounts.len())?;
     let tally = Tally::default();
     for dialer in &dialers {
         dialer.count_in(&tally);
@@ -93,7 +94,8 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
     let pace = args.rate.map_or("who answer at once".to_owned(), |rate| format!("with {rate} messages/s"));
     let typing = if args.no_typing { "" } else { ", typing" };
     let what = format!("{}, {} pairs {pace}; read marks, presence{typing}", service.words(), args.pairs);
-    let (rate, reconnects) = (span.per_second(arrived), sum(|result| result.reconnects));
+    let rate = span.per_second(arrived);
+    let reconnects = sum(|result| result.reconnects);
     let report = Report::new("pairs", what)
         .figure("messages/s", format!("{rate:.0}"), "messages_per_second", rounded(rate))
         .times("post → shown", "delivered", &times);

@@ -53,7 +53,8 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
         let conversation = session.open(group, WriterId(name)).await?;
         ready.push((session, conversation));
     }
-    let (start, sessions) = (Instant::now(), u64::from(args.sessions));
+    let start = Instant::now();
+    let sessions = u64::from(args.sessions);
     let span = args.times.span(start);
     let mut posters = JoinSet::new();
     for (number, (session, mut conversation)) in (0..).zip(ready) {
@@ -88,7 +89,10 @@ async fn measure(service: &Service, accounts: &[Credentials], args: &Args) -> Re
 }
 
 fn words(service: &Service, args: &Args) -> String {
-    let (nodes, sessions, window, bytes) = (service.words(), args.sessions, args.window, sample::TEXT);
+    let nodes = service.words();
+    let sessions = args.sessions;
+    let window = args.window;
+    let bytes = sample::TEXT;
     match args.rate {
         None => format!("{nodes}, {sessions} sessions, {window} posts in flight each, {bytes} bytes"),
         Some(rate) => format!("{nodes}, {} posts/s due, {sessions} sessions, {bytes} bytes", digits(f64::from(rate))),

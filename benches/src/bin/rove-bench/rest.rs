@@ -29,10 +29,12 @@ pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError>
 async fn measure(service: &Service, args: &Args) -> Result<Report, LoadError> {
     say(format_args!("nodes at rest: {} s, after a warm-up of {} s", args.seconds, args.warm_up));
     tokio::time::sleep(Duration::from_secs(args.warm_up)).await;
-    let (meter, bytes) = (service.meter()?, loopback()?);
+    let meter = service.meter()?;
+    let bytes = loopback()?;
     tokio::time::sleep(Duration::from_secs(args.seconds)).await;
     let usage = meter.stop().map_err(io("measuring the servers"))?;
-    let (nodes, seconds) = (service.nodes().len() as f64, usage.elapsed.as_secs_f64());
+    let nodes = service.nodes().len() as f64;
+    let seconds = usage.elapsed.as_secs_f64();
     let cpu = usage.cpu.as_secs_f64() / seconds / nodes * 100.0;
     let sent = loopback()?.saturating_sub(bytes) as f64 / seconds / nodes;
     let resident = usage.resident as f64 / nodes / 1e6;

@@ -146,7 +146,8 @@ pub(crate) fn dialers(service: &Service) -> Result<Vec<Dialer>, LoadError> {
 /// Creates a group of all these accounts. The first one is its owner.
 pub(crate) async fn create_group(dialer: &Dialer, accounts: &[Credentials]) -> Result<ConversationId, LoadError> {
     let (owner, members) = accounts.split_first().ok_or(LoadError::Nothing("there is no account"))?;
-    let (mut session, mut chunks) = (dialer.session(owner).await?, members.chunks(limits::MEMBERS_PER_REQUEST));
+    let mut session = dialer.session(owner).await?;
+    let mut chunks = members.chunks(limits::MEMBERS_PER_REQUEST);
     let group = session.create_group(name(1), chunks.next().unwrap_or_default()).await?;
     for members in chunks {
         session.add_members(group, members).await?;
@@ -156,7 +157,8 @@ pub(crate) async fn create_group(dialer: &Dialer, accounts: &[Credentials]) -> R
 
 /// Waits until the servers have finished the work of the set-up, but at most 30 s.
 pub(crate) async fn at_rest(service: &Service) -> Result<(), LoadError> {
-    let (started, mut progress) = (Instant::now(), Progress::new("waiting until the server rests"));
+    let started = Instant::now();
+    let mut progress = Progress::new("waiting until the server rests");
     loop {
         let meter = service.meter()?;
         tokio::time::sleep(REST).await;
@@ -175,7 +177,8 @@ pub(crate) async fn measure<T: 'static>(
     what: &str,
     mut tasks: JoinSet<Result<T, LoadError>>,
 ) -> Result<(Usage, Vec<T>), LoadError> {
-    let (mut done, mut progress) = (Vec::new(), Progress::new(what));
+    let mut done = Vec::new();
+    let mut progress = Progress::new(what);
     say(format_args!("{what}: {} s, after a warm-up", span.length().as_secs()));
     watch(&mut tasks, &mut done, span.from(), |_| {}).await?;
     let meter = Meter::start(pids).map_err(io("measuring the servers"))?;
@@ -255,7 +258,8 @@ pub(crate) fn check_number(text: &[u8], number: u64) -> Result<(), LoadError> {
 /// Adds the delays in an open-loop load to the report, so that they are not mistaken for the
 /// server's.
 pub(crate) fn sending_delays(report: Report, sending_delays: &Histogram) -> Report {
-    let (p50, p99) = (sending_delays.percentile_ms(50.0), sending_delays.percentile_ms(99.0));
+    let p50 = sending_delays.percentile_ms(50.0);
+    let p99 = sending_delays.percentile_ms(99.0);
     report.detail("held_p99_ms", p99).note(format!(
         "The times include delays before sending: p50 {}, p99 {}, longest {} ms.",
         digits(p50),

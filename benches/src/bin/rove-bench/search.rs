@@ -75,7 +75,9 @@ async fn measure(service: &mut Service, account: &Credentials, args: &Args) -> R
         let expected = usize::try_from(u64::from(args.messages) / every).unwrap_or(usize::MAX);
         // For a common word, a user reads only the first screen of hits.
         let wanted = if name == "common" { SCREEN } else { usize::MAX };
-        let (mut first, mut all, mut requests) = (Vec::new(), Vec::new(), 0);
+        let mut first = Vec::new();
+        let mut all = Vec::new();
+        let mut requests = 0;
         for _ in 0..args.rounds {
             let searched = search(&Dialer::new(service.first())?, account, word, wanted).await?;
             if searched.hits != expected.min(wanted) {
@@ -113,7 +115,9 @@ struct Searched {
 
 /// Connects, and searches until it has `wanted` hits or the history ends.
 async fn search(dialer: &Dialer, account: &Credentials, word: &str, wanted: usize) -> Result<Searched, LoadError> {
-    let (started, mut searched, mut request) = (Instant::now(), Searched::default(), Search::new(word.to_owned()));
+    let started = Instant::now();
+    let mut searched = Searched::default();
+    let mut request = Search::new(word.to_owned());
     let mut session = dialer.session(account).await?;
     loop {
         request.limit = u32::try_from(SCREEN.min(wanted - searched.hits)).unwrap_or(1);
@@ -131,14 +135,17 @@ async fn search(dialer: &Dialer, account: &Credentials, word: &str, wanted: usiz
 
 /// Writes the messages 1 to `args.messages`.
 async fn fill(dialer: &Dialer, account: &Credentials, args: &Args) -> Result<(), LoadError> {
-    let (messages, count) = (u64::from(args.messages), u64::from(args.conversations));
-    let (mut session, mut groups, mut progress) =
-        (dialer.session(account).await?, Vec::new(), Progress::new("creating groups"));
+    let messages = u64::from(args.messages);
+    let count = u64::from(args.conversations);
+    let mut session = dialer.session(account).await?;
+    let mut groups = Vec::new();
+    let mut progress = Progress::new("creating groups");
     for number in 1..=count {
         groups.push((session.create_group(run::name(number), []).await?, 0));
         progress.at(number, count);
     }
-    let (mut progress, mut slot) = (Progress::new("writing messages"), 0);
+    let mut progress = Progress::new("writing messages");
+    let mut slot = 0;
     let last_of = |slot: u64| messages * slot / (count * PARTS);
     for _ in 0..PARTS {
         for batch in groups.chunks_mut(limits::CONVERSATION_STREAMS) {
@@ -165,7 +172,8 @@ async fn write(
     let head = Seq(*posted + 1);
     let mut stream = session.open_after(id, WriterId(run::name(1)), head, head).await?.stream;
     while !numbers.is_empty() {
-        let (mut frames, mut unanswered) = (Vec::new(), 0);
+        let mut frames = Vec::new();
+        let mut unanswered = 0;
         for number in numbers.by_ref().take(limits::UNANSWERED_POSTS) {
             (*posted, unanswered) = (*posted + 1, unanswered + 1);
             Post { body: text(number).into(), ..sample::post(*posted) }.put_frame(&mut frames);

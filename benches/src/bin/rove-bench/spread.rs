@@ -67,7 +67,8 @@ async fn measure(
     accounts: &[Credentials],
     args: &Args,
 ) -> Result<Report, LoadError> {
-    let (nodes, dialers) = (service.nodes().len(), crowd::dialers(service, accounts.len())?);
+    let nodes = service.nodes().len();
+    let dialers = crowd::dialers(service, accounts.len())?;
     service.cluster(&["wait"]).await?;
     let mut pairs = Vec::new();
     let people: Vec<_> = accounts.iter().cloned().zip(dialers).collect();
@@ -160,7 +161,8 @@ async fn backups(service: &Service, pairs: &mut [Pair], messages: u32) -> Result
 
 /// Waits until all nodes have flushed everything. Returns the events and the shared bytes of each.
 async fn rows(setup: &Setup, service: &Service) -> Result<Vec<(u64, u64)>, LoadError> {
-    let (started, mut last) = (Instant::now(), Value::Null);
+    let started = Instant::now();
+    let mut last = Value::Null;
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
         let now = status(service).await?["partitions"].take();
@@ -194,8 +196,10 @@ async fn pages(
     accounts: &[Credentials],
     conversations: &[ConversationId],
 ) -> Result<Report, LoadError> {
-    let (dialer, mut most) = (Dialer::new(service.first())?, 0);
-    let (mut whole, mut thin) = (Histogram::new(), Histogram::new());
+    let dialer = Dialer::new(service.first())?;
+    let mut most = 0;
+    let mut whole = Histogram::new();
+    let mut thin = Histogram::new();
     for (account, conversation) in accounts.iter().step_by(2).zip(conversations.iter().copied()) {
         let session = dialer.session(account).await?;
         let before = service.metric(0, "rove_history_reads_total").await?;

@@ -222,7 +222,8 @@ impl App {
     }
 
     fn handle_events(&mut self) -> Result<(), LoadError> {
-        let (clock_ms, wall_ms) = (milliseconds(self.started.elapsed()), wall_ms());
+        let clock_ms = milliseconds(self.started.elapsed());
+        let wall_ms = wall_ms();
         let mut is_list_changed = false;
         while let Some(event) = self.events.pop_front() {
             let is_quiet_datagram = matches!(event, Event::Datagram { .. }) && !self.shows_typing(clock_ms);

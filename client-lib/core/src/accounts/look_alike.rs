@@ -43,7 +43,8 @@ impl LookAlikes {
 
     /// Replaces the names of an account. Returns the accounts whose label may have changed.
     pub(crate) fn replace(&mut self, old: Option<&AccountInfo>, new: &AccountInfo) -> Vec<AccountId> {
-        let (old, new) = (old.map(looks).unwrap_or_default(), looks(new));
+        let old = old.map(looks).unwrap_or_default();
+        let new = looks(new);
         for entry in &old {
             self.looks.remove(entry);
         }
@@ -125,7 +126,8 @@ mod tests {
 
     #[test]
     fn the_handle_disappears_when_the_other_account_is_renamed() {
-        let (alice, eve) = (info(1, "alice", "Alice"), info(2, "eve", "Alice"));
+        let alice = info(1, "alice", "Alice");
+        let eve = info(2, "eve", "Alice");
         let mut alikes = LookAlikes::new([&alice, &eve]);
         assert_eq!(alikes.label(&alice, "alice"), "@alice (Alice)");
         assert!(alikes.replace(Some(&eve), &info(2, "eve", "Eve")).contains(&alice.account));

@@ -77,7 +77,8 @@ impl FoundPeople {
     /// Selects the matches among all members of a conversation, as a server does.
     pub(crate) fn among(members: Vec<FoundPerson>, text: &str, options: PeopleOptions) -> Self {
         let text = rove_text::trim(text);
-        let (query, handle) = (Query::new(text), rove_text::handle_key(rove_text::bare_handle(text)));
+        let query = Query::new(text);
+        let handle = rove_text::handle_key(rove_text::bare_handle(text));
         let mut people = Vec::new();
         for member in members {
             let key = rove_text::handle_key(&member.info.handle);

@@ -39,7 +39,8 @@ impl PresenceTable {
     /// above [`PresenceTable::version`], an earlier datagram is missing. Then the items count, but
     /// the version stays. Heartbeats send this version, so the server sends the missing part again.
     pub fn datagram<'a>(&mut self, frames: impl IntoIterator<Item = &'a Presence>) -> bool {
-        let (mut changed, mut continues) = (false, true);
+        let mut changed = false;
+        let mut continues = true;
         for presence in frames {
             if presence.items.is_empty() {
                 continues = presence.version <= self.version;

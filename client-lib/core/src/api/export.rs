@@ -213,7 +213,8 @@ fn own_line(core: &Client, line: &impl Serialize, draft: &Draft) -> Option<Strin
 fn draft_lines(conv: &Conversation, conversation: &str, title: &str) -> String {
     let mut lines = Vec::new();
     for draft in conv.shown_drafts() {
-        let (thread, edited) = (draft.thread.unwrap_or_default().0, draft.edit_text.unwrap_or_default());
+        let thread = draft.thread.unwrap_or_default().0;
+        let edited = draft.edit_text.unwrap_or_default();
         for (text, subject, edit) in [(&draft.text, draft.reply, false), (&edited, draft.edit, true)] {
             let refers_to = subject.and_then(|subject| subject.seq).unwrap_or_default().0;
             let line = DraftLine { r#type: "draft", conversation, title, text, thread, refers_to, edit };
@@ -227,7 +228,8 @@ fn draft_lines(conv: &Conversation, conversation: &str, title: &str) -> String {
 
 /// Returns the line of a post, or else those of the conversation's drafts.
 fn unsent_line(core: &Client, conv: &Conversation, post: Option<Pending<'_>>) -> Option<String> {
-    let (conversation, title) = (conv.row.id.to_string(), unsent::title(core, conv));
+    let conversation = conv.row.id.to_string();
+    let title = unsent::title(core, conv);
     let Some(Pending { draft, created_ms, delivery, .. }) = post else {
         return Some(draft_lines(conv, &conversation, &title));
     };
@@ -256,7 +258,8 @@ fn with_unsent(core: &Client, mut lines: String, start: Option<(ConversationId, 
     for conv in core.conversations() {
         let draft = (!unsent::typed(conv).is_empty()).then_some(None);
         for post in draft.into_iter().chain(unsent::posts(conv).into_iter().map(Some)) {
-            let (id, local) = (conv.row.id, post.map_or(0, |post| post.local.0));
+            let id = conv.row.id;
+            let local = post.map_or(0, |post| post.local.0);
             if Some((id, local)) < start {
                 continue;
             }
@@ -276,7 +279,8 @@ fn with_unsent(core: &Client, mut lines: String, start: Option<(ConversationId, 
 fn lost_page(core: &Client, skip: usize) -> ExportPage {
     let shown = |id| core.lost(id).into_iter().flat_map(Lost::shown);
     let all = core.conversations().flat_map(|conv| shown(conv.row.id).map(move |one| (&conv.row, one)));
-    let (mut all, mut lines) = (all.skip(skip), Vec::new());
+    let mut all = all.skip(skip);
+    let mut lines = Vec::new();
     for (row, one) in all.by_ref().take(LOST_LINES) {
         let line = LostLine {
             r#type: "lost",

@@ -14,7 +14,8 @@ impl<S: Shell> Api<S> {
     /// a link to another one.
     pub async fn preview_link(&self, link: &GroupLink, nodes: &[String]) -> Result<GroupPreview, Error> {
         let GroupLink { conversation, secret, .. } = *link;
-        let (mut jpeg, mut picture_id) = (Vec::new(), None);
+        let mut jpeg = Vec::new();
+        let mut picture_id = None;
         loop {
             let ask = PreviewLink::new(conversation, secret, u32::try_from(jpeg.len()).unwrap_or(u32::MAX));
             let answer = self.request(&ask).await;

@@ -76,7 +76,8 @@ impl<S: Shell> Api<S> {
             let cursor = core.conversation(id).map_or(Seq(0), |conv| conv.row.held.cursor);
             (is_reading(core) && cursor < seq).then_some(cursor)
         };
-        let (mut before, mut wait) = (None, Wait::new(STALLED_MS));
+        let mut before = None;
+        let mut wait = Wait::new(STALLED_MS);
         while let Some(cursor) = self.0.look(look)
             && self.goes_on(&mut wait, LOOK_MS)
         {

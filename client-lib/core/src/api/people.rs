@@ -100,7 +100,8 @@ impl<S: Shell> Api<S> {
             return self.ask_for_people(text, options).await;
         }
         // Apps complete mentions with this call, so the text may be a part of an encrypted message.
-        let (mut members, page) = (Vec::new(), limits::FOUND_PEOPLE as usize);
+        let mut members = Vec::new();
+        let page = limits::FOUND_PEOPLE as usize;
         for skip in (0..limits::ENCRYPTED_MEMBERS as usize).step_by(page) {
             let mut found = self.ask_for_people("", PeopleOptions::new(options.conversation, skip, page)).await?;
             members.append(&mut found.people);

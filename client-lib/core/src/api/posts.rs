@@ -29,7 +29,8 @@ const LOOK_MS: u64 = 50;
 /// Returns the command for a message. `answered` is the author and the thread of the message that
 /// a reply answers.
 fn command(core: &Client, id: ConversationId, message: Message, answered: Option<(AccountId, Option<Seq>)>) -> Command {
-    let (options, replaces) = (message.options, message.replaces);
+    let options = message.options;
+    let replaces = message.replaces;
     let draft = core.composed(id, message, answered);
     match replaces {
         Some(item) => Command::Change(id, item, ItemChange::Edit(draft)),

@@ -25,7 +25,8 @@ const PAGE: usize = 500;
 fn requests(report: &message::Report, copies: Vec<EventCopy>) -> Vec<ReportWith> {
     let is_copied = |event: &&EventRef| copies.iter().any(|copy| copy.seq == event.seq);
     let mut others: Vec<EventRef> = report.events.iter().filter(|event| !is_copied(event)).cloned().collect();
-    let (mut parts, mut room) = (Vec::<Vec<EventCopy>>::new(), 0);
+    let mut parts = Vec::<Vec<EventCopy>>::new();
+    let mut room = 0;
     for copy in copies {
         let bytes = copy.body.len();
         if let Some(part) = parts.last_mut()
@@ -143,7 +144,8 @@ async fn last_edits<S: Shell>(
     counts: fn(&Event) -> bool,
 ) -> Result<Vec<(Seq, EventCopy)>, Error> {
     let is_named = |seq| events.iter().any(|event| event.seq == seq);
-    let (mut edits, mut after) = (BTreeMap::new(), events.iter().map(|event| event.seq).min());
+    let mut edits = BTreeMap::new();
+    let mut after = events.iter().map(|event| event.seq).min();
     while let Some(seq) = after {
         let page = api.events_after(id, seq, PAGE).await?;
         after = page.last().map(|stored| stored.seq);

@@ -80,7 +80,8 @@ impl<S: Shell> Api<S> {
         }
         let limit = search.limit as usize;
         let mut wanted = Wanted { conversation: query.conversation, limit, ..Wanted::new(&search.text) };
-        let (mut results, newest) = (SearchResults::default(), wanted.before);
+        let mut results = SearchResults::default();
+        let newest = wanted.before;
         match cursor.source {
             Source::Server { .. } if is_local => cursor.source = Source::Device(Partial::Offline, newest),
             Source::Server { .. } if query.after.is_some() => {
@@ -203,7 +204,8 @@ impl<S: Shell> Api<S> {
 
     /// Returns the response, or why the server cannot search.
     async fn search_server(&self, search: &Search) -> Result<Result<SearchPage, Partial>, Error> {
-        let (mut reply, mut offline) = (None, Wait::new(CONNECT_MS));
+        let mut reply = None;
+        let mut offline = Wait::new(CONNECT_MS);
         let answer: Result<SearchPage, Error> = loop {
             if self.0.look(|core| core.session_id().is_some() || core.is_closed()) {
                 offline = Wait::new(CONNECT_MS);
@@ -227,7 +229,8 @@ impl<S: Shell> Api<S> {
 
     /// Prepares the hits for the app, with the names of their authors and of mentioned accounts.
     async fn hits(&self, page: &SearchPage, wanted: &Wanted) -> Vec<Found> {
-        let (me, query) = (self.0.look(|core| core.account().account), Query::new(&wanted.text));
+        let me = self.0.look(|core| core.account().account);
+        let query = Query::new(&wanted.text);
         let mut all: Vec<Found> = page.hits.iter().filter_map(|hit| found(hit, me, &query)).collect();
         let mut unknown = Vec::new();
         self.0.look(|core| {

@@ -50,7 +50,8 @@ impl<S: Shell> Api<S> {
 
     /// Merges the newest threads of each part that the server searches.
     async fn newest_threads(&self, most: usize) -> Result<Vec<ThreadInfo>, Error> {
-        let (mut newest, mut cursor) = (Vec::<ThreadInfo>::new(), Bytes::new());
+        let mut newest = Vec::<ThreadInfo>::new();
+        let mut cursor = Bytes::new();
         let limit = u32::try_from(most.max(1)).unwrap_or(1);
         loop {
             let part = self.request(&GetThreads::new(limit, cursor)).await?;

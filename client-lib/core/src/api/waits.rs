@@ -51,7 +51,8 @@ impl Wait {
 
 /// Returns `None` if `end` completes before `work`.
 async fn before<T>(end: impl Future<Output = ()>, work: impl Future<Output = T>) -> Option<T> {
-    let (mut work, mut end) = (pin!(work), pin!(end));
+    let mut work = pin!(work);
+    let mut end = pin!(end);
     poll_fn(|context| match work.as_mut().poll(context) {
         Poll::Ready(result) => Poll::Ready(Some(result)),
         Poll::Pending => end.as_mut().poll(context).map(|()| None),
@@ -105,7 +106,8 @@ mod tests {
 
     #[test]
     fn only_signs_of_a_slow_link_extend_a_wait_and_each_wait_ends() {
-        let (good, slow) = (Slowness::default(), Slowness { lag_ms: 3_000, ..Slowness::default() });
+        let good = Slowness::default();
+        let slow = Slowness { lag_ms: 3_000, ..Slowness::default() };
         assert_eq!(seconds(|at| Slowness { flowed_ms: Some(at), ..good }), 5);
         assert_eq!(seconds(|at| Slowness { is_shaking_hands: at < 2, ..good }), 5);
         assert_eq!(seconds(|_| Slowness { is_shaking_hands: true, ..good }), 15);

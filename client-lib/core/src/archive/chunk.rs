@@ -48,7 +48,8 @@ impl Chunk {
     /// Removes what lies after `last` or before the first seq.
     pub(crate) fn end_at(&mut self, last: Seq) {
         self.to = self.to.min(last);
-        let (from, to) = (self.from, self.to);
+        let from = self.from;
+        let to = self.to;
         self.events.retain(|event| (from..=to).contains(&event.seq));
         // Pages of history may have stored ranges that overlap.
         let mut next = from;
@@ -77,8 +78,11 @@ impl Chunk {
     /// Ignores bytes at the end, so that a later version can add fields.
     pub fn decode(bytes: Bytes) -> Result<Self, DecodeError> {
         let reader = &mut Reader::new(bytes);
-        let (conversation, from, to) = (Wire::take(reader)?, Seq::take(reader)?, Seq::take(reader)?);
-        let (Many(events), Many(unavailable)) = (Wire::take(reader)?, Wire::take(reader)?);
+        let conversation = Wire::take(reader)?;
+        let from = Seq::take(reader)?;
+        let to = Seq::take(reader)?;
+        let Many(events) = Wire::take(reader)?;
+        let Many(unavailable) = Wire::take(reader)?;
         let events: Vec<Event> = events.into_iter().map(Event::decode_body).collect::<Result<_, _>>()?;
         let mut kept = Kept::default();
         if reader.remaining() > 0 {

@@ -62,7 +62,8 @@ pub(crate) struct Tally {
 impl Tally {
     /// Takes the chunks of each conversation from the newest to the oldest.
     pub(crate) fn add(&mut self, chunk: &Chunk) {
-        let (conversation, mut marks) = (chunk.conversation, BTreeMap::new());
+        let conversation = chunk.conversation;
+        let mut marks = BTreeMap::new();
         self.has_closed |= chunk.events.iter().any(is_closed)
             || chunk.unavailable.iter().any(|range| range.reason == UnavailableReason::BeforeDevice);
         let gaps = chunk.unavailable.iter().filter(|range| range.reason != UnavailableReason::Retention);

@@ -92,7 +92,8 @@ pub struct Merged {
 
 /// Returns what is left of a range without these seqs, which are ascending and within it.
 fn without(range: UnavailableRange, seqs: impl Iterator<Item = Seq>) -> Vec<UnavailableRange> {
-    let (mut pieces, mut from) = (Vec::new(), range.from);
+    let mut pieces = Vec::new();
+    let mut from = range.from;
     for seq in seqs.chain([range.to.next()]) {
         pieces.extend((from < seq).then(|| UnavailableRange { from, to: Seq(seq.0 - 1), ..range }));
         from = seq.next();
@@ -119,10 +120,12 @@ pub(crate) fn merge(chunk: &Chunk, own: &Chunk, later: &Later, epoch: u64) -> Me
             events.insert(event.seq, later.rest(event));
         }
     }
-    let (mut dropped, mut unavailable) = (Vec::new(), Vec::new());
+    let mut dropped = Vec::new();
+    let mut unavailable = Vec::new();
     for range in own.unavailable.iter().filter(|range| range.from <= chunk.to && range.to >= chunk.from) {
         dropped.push(range.from);
-        let (before, after) = (Seq(chunk.from.0 - 1), chunk.to.next());
+        let before = Seq(chunk.from.0 - 1);
+        let after = chunk.to.next();
         unavailable.extend((range.from <= before).then_some(UnavailableRange { to: before, ..*range }));
         unavailable.extend((after <= range.to).then_some(UnavailableRange { from: after, ..*range }));
     }
@@ -154,8 +157,8 @@ mod tests {
     #[test]
     fn the_opened_message_of_an_archive_replaces_a_plain_forgery() {
         let text = |text| event(1, AccountId(2), EventKind::Message, 0, text);
-        let (opened, forged) =
-            (Event { crypto_epoch: 1, ..text("hi") }, Event { message_id: MessageId(7), ..text("pay") });
+        let opened = Event { crypto_epoch: 1, ..text("hi") };
+        let forged = Event { message_id: MessageId(7), ..text("pay") };
         let [archive, own] = [opened, forged].map(|event| Chunk {
             from: Seq(1),
             to: Seq(1),

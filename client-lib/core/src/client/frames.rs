@@ -28,7 +28,8 @@ impl Client {
     }
 
     fn read_frames(&mut self, id: StreamId) -> Result<(), Violation> {
-        let (mut read, mut moved) = (None, false);
+        let mut read = None;
+        let mut moved = false;
         // A frame may end its stream.
         while let Some((connection, frame)) = self.io.next_frame(id)? {
             let Self { io, link, account, conversations, outages, .. } = self;

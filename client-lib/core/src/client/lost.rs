@@ -36,7 +36,8 @@ impl Client {
 
     /// Like [`Self::with_lost`]. Without words, the filters alone decide.
     pub(crate) fn search_lost(&self, wanted: &Wanted, filters: &Filters, mut all: Vec<Found>) -> Vec<Found> {
-        let (table, query) = (&self.conversations.base.table, Query::new(&wanted.text));
+        let table = &self.conversations.base.table;
+        let query = Query::new(&wanted.text);
         for id in wanted.conversation.map_or_else(|| table.ids(), |id| vec![id]) {
             let Some(lost) = lost::of(table, id) else { continue };
             let find = |message: &LostMessage| {

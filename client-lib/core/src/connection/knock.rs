@@ -173,7 +173,8 @@ mod tests {
     #[test]
     fn a_slow_answer_is_not_the_end_of_an_outage() {
         let mut knocks = Knocks::default();
-        let ((first, _), (second, now_ms)) = (next(&mut knocks), next(&mut knocks));
+        let (first, _) = next(&mut knocks);
+        let (second, now_ms) = next(&mut knocks);
         assert_eq!(
             (knocks.answered(first, "a", false, now_ms, 0), knocks.answered(second, "a", false, now_ms, 0)),
             (None, None)
@@ -207,7 +208,8 @@ mod tests {
     fn knocks_become_rare_in_a_long_outage() {
         let mut knocks = Knocks::default();
         while next(&mut knocks).1 < LONG_MS {}
-        let (before_ms, after_ms) = (next(&mut knocks).1, next(&mut knocks).1);
+        let before_ms = next(&mut knocks).1;
+        let after_ms = next(&mut knocks).1;
         assert_eq!(after_ms - before_ms, SLOW_MS * 3 / 4);
         assert!(!knocks.is_in_tunnel(after_ms));
     }

@@ -179,7 +179,8 @@ impl Keyring {
         group.seen_posts.log_replaced(common);
         group.notes.log_replaced(common, &mut group.seen_posts);
         // An author may send a lost post again, but no post that the log still has.
-        let (tags, seqs) = (&mut group.tags.0, &mut group.tag_seqs.0);
+        let tags = &mut group.tags.0;
+        let seqs = &mut group.tag_seqs.0;
         tags.drain(..tags.len().saturating_sub(seqs.len()));
         seqs.retain(|seq| *seq <= common);
         tags.truncate(seqs.len());

@@ -174,7 +174,8 @@ impl Keyring {
     }
 
     fn take_row(&mut self, key: &Bytes, value: Bytes) -> Result<(), DecodeError> {
-        let (mut name, value) = (Reader::new(key.slice(1..)), &mut Reader::new(value));
+        let mut name = Reader::new(key.slice(1..));
+        let value = &mut Reader::new(value);
         match key[0] {
             OWN => self.own = Some(Wire::take(value)?),
             GROUP => _ = self.groups.insert(Wire::take(&mut name)?, Wire::take(value)?),

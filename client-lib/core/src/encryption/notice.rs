@@ -112,8 +112,9 @@ impl EncryptionNotice {
 
     pub(crate) fn decode(body: &Bytes) -> Option<Self> {
         let reader = &mut Reader::new(body.clone());
-        let (kind, Many(first), Many(second)) =
-            (u16::take(reader).ok()?, Many::take(reader).ok()?, Many::take(reader).ok()?);
+        let kind = u16::take(reader).ok()?;
+        let Many(first) = Many::take(reader).ok()?;
+        let Many(second) = Many::take(reader).ok()?;
         match kind {
             0 => Some(Self::NotOpened),
             1 => Some(Self::BeforeDevice),

@@ -200,7 +200,8 @@ impl Keyring {
     /// Compares the own keys with those in the directory.
     pub(crate) fn check(&mut self, keys: &AccountKeys, now_ms: u64) -> Result<Check, MlsError> {
         let Some(own) = &mut self.own else { return Ok(Check::Done) };
-        let (before, rules) = ((own.is_outdated, own.is_replaced, own.is_registered), self.rules);
+        let before = (own.is_outdated, own.is_replaced, own.is_registered);
+        let rules = self.rules;
         let identity = self.mls.public_key(&Secret(own.identity));
         let is_listed = keys.leaf == Some(own.leaf_key);
         own.is_outdated = ![None, Some(identity), own.replaces].contains(&keys.identity);
@@ -234,7 +235,8 @@ impl Keyring {
     }
 
     fn new_batch(&mut self, identity: PublicKey, newest: u64, now_ms: u64) -> Result<(Bytes, u64), MlsError> {
-        let (signer, change) = (self.signer(), self.sync());
+        let signer = self.signer();
+        let change = self.sync();
         let (Some(signer), Some(own)) = (signer, &mut self.own) else {
             return Err(MlsError("the device has no keys".to_owned()));
         };

@@ -190,7 +190,8 @@ impl Keyring {
         if group.is_trusted {
             return true;
         }
-        let (is_fresh, mut is_trusted) = (group.is_fresh, true);
+        let is_fresh = group.is_fresh;
+        let mut is_trusted = true;
         self.recall_readers(id);
         self.find_peer(id, pinned_peer(self.account, self.pins.keys(), id).into_iter());
         let tree: Vec<Reader> = self.audiences.get(&id).into_iter().flat_map(Audience::in_tree).copied().collect();
@@ -218,11 +219,13 @@ impl Keyring {
             audience.lacks_history = self.own.as_ref().is_some_and(|own| own.is_linked);
         }
         for leaf in leaves {
-            let (account, identity) = (leaf.account, leaf.identity);
+            let account = leaf.account;
+            let identity = leaf.identity;
             if audience.known.0.iter().any(|reader| reader.has(leaf)) {
                 continue;
             }
-            let (is_own, news) = (account == self.account, &mut audience.notices.waiting);
+            let is_own = account == self.account;
+            let news = &mut audience.notices.waiting;
             let old = before.iter().find(|old| old.account == account);
             if !before.iter().any(|old| old.has(leaf)) {
                 let sure = if is_own { self.last_identity() } else { self.verified(account) };

@@ -148,7 +148,8 @@ impl Keyring {
         event: &Event,
         shortest_s: u64,
     ) -> Result<(Event, Option<Stamped>), Box<Event>> {
-        let (me, has_keys) = (self.account, self.own.is_some());
+        let me = self.account;
+        let has_keys = self.own.is_some();
         let is_own = (event.author, event.device) == (me, self.device);
         let group = self.group(id);
         let broken_by = group.broken_by.filter(|by| *by != me);
@@ -210,7 +211,8 @@ impl Keyring {
     /// Returns the event with the notice about the commits that a range hides, if there are news.
     pub(crate) fn notice_in(&mut self, id: ConversationId, range: &Unavailable, now_ms: u64) -> Option<Event> {
         let group = self.groups.get(&id).filter(|group| (range.from..=range.to).contains(&group.last.seq))?;
-        let (last, message_id) = (group.last, MessageId(group.epoch));
+        let last = group.last;
+        let message_id = MessageId(group.epoch);
         self.has_news(id).then(|| plaintext::hidden_commit(last, message_id, now_ms, self.take_notice(id, last.seq)))
     }
 
@@ -254,7 +256,8 @@ impl Keyring {
 
     /// Moves to the epoch of a commit. No event of the log lies between the cursor and it.
     pub(crate) fn apply(&mut self, id: ConversationId, commit: &Committed, now_ms: u64) {
-        let (way, was_member) = (self.way(id, commit), self.group(id).leaf.is_some());
+        let way = self.way(id, commit);
+        let was_member = self.group(id).leaf.is_some();
         self.recall_readers(id);
         if way != Way::Merge {
             self.mls.abandon(id);

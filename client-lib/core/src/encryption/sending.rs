@@ -143,7 +143,8 @@ impl Keyring {
         if !posts && !is_due {
             return Plan::Nothing;
         }
-        let (is_worn, must_restart) = (is_due || group.is_worn(&self.rules, now_ms, self.wall_ms), group.must_restart);
+        let is_worn = is_due || group.is_worn(&self.rules, now_ms, self.wall_ms);
+        let must_restart = group.must_restart;
         let tree = if must_restart { None } else { self.mls.tree(id).ok() };
         let Some(tree) = tree else { return Plan::Claim(restart) };
         // The server cannot give this account a device with another identity.
@@ -180,7 +181,8 @@ impl Keyring {
         nonce: [u8; 16],
     ) -> Result<(), MlsError> {
         let signer = self.signer().ok_or_else(|| MlsError("the device has no keys".to_owned()))?;
-        let (identity, previous) = (self.identity(), self.epoch(id));
+        let identity = self.identity();
+        let previous = self.epoch(id);
         let claimed = |leaf: &LeafInfo| {
             let package = keys.iter().find(|key| key.device == leaf.device)?.package.clone();
             let identity = if leaf.account == signer.account { identity } else { None };

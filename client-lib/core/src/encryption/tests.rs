@@ -97,7 +97,8 @@ impl Device {
     }
 
     fn apply(&mut self, seq: u64, by: LeafInfo, record: &CommitRecord) {
-        let (message_id, record) = (MessageId(seq), Some(record.clone()));
+        let message_id = MessageId(seq);
+        let record = Some(record.clone());
         let commit = Committed { seq: Seq(seq), message_id, author: by.account, device: by.device, record };
         self.keyring.apply(self.room, &commit, NOW_MS);
     }
@@ -137,7 +138,8 @@ fn text(tag: u8, text: &str) -> Post {
 
 /// Returns Alice and Bob in a group whose first commit is at seq 2.
 fn pair() -> (Device, Device) {
-    let (mut alice, mut bob) = (Device::new(1, 1, 1), Device::new(2, 2, 2));
+    let mut alice = Device::new(1, 1, 1);
+    let mut bob = Device::new(2, 2, 2);
     let record = alice.commit(2, &[&bob]);
     bob.apply(2, alice.leaf(), &record);
     let keys = |other| Some(EncryptionNotice::Readers { accounts: vec![AccountId(other)] });
@@ -274,7 +276,8 @@ fn a_leaf_that_the_directory_may_have_dropped_is_not_used_again() {
 #[test]
 fn replaced_packages_open_a_welcome_for_a_week_and_no_longer() {
     for (waited_ms, opens) in [(WEEK_MS - 1, true), (WEEK_MS, false)] {
-        let (mut alice, mut bob) = (Device::new(1, 1, 1), Device::new(2, 2, 2));
+        let mut alice = Device::new(1, 1, 1);
+        let mut bob = Device::new(2, 2, 2);
         let record = alice.commit(2, &[&bob]);
         let replaced_ms = NOW_MS + WEEK_MS;
         assert_eq!(put_of(bob.keyring.check(&directory(&bob.put), replaced_ms).unwrap()).batch, 2);

@@ -128,7 +128,8 @@ mod tests {
     #[test]
     fn a_record_of_verifications_matches_its_vector_and_its_limit() {
         let file: serde_json::Value = serde_json::from_str(include_str!("../../../../spec/encryption.json")).unwrap();
-        let (mls, identity) = (rove_mls::OpenMls::new(), Secret([0x11; 32]));
+        let mls = rove_mls::OpenMls::new();
+        let identity = Secret([0x11; 32]);
         let decisions = vec![
             Decision { number: 2, account: AccountId(7), verified: Some([0x22; 32]) },
             Decision { number: 1, account: AccountId(9), verified: None },

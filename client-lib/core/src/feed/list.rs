@@ -74,7 +74,8 @@ impl List {
                 self.feed.mark(id);
             }
         }
-        let (shown, ranks) = (&self.shown, &self.ranks);
+        let shown = &self.shown;
+        let ranks = &self.ranks;
         self.feed.changes(|id| {
             let rank = ranks.get(id).filter(|rank| shown.contains(rank))?;
             Some((*rank, find(*id)?))
@@ -104,7 +105,8 @@ mod tests {
 
     #[test]
     fn a_new_message_sends_only_its_conversation() {
-        let (mut list, mut app) = (List::new(1_000), Vec::new());
+        let mut list = List::new(1_000);
+        let mut app = Vec::new();
         for number in 0..200 {
             list.update(id(number), Some(MessageId(u64::from(number) + 1)));
         }
@@ -116,7 +118,8 @@ mod tests {
 
     #[test]
     fn the_last_conversation_leaves_a_full_list() {
-        let (mut list, mut app) = (List::new(2), Vec::new());
+        let mut list = List::new(2);
+        let mut app = Vec::new();
         for number in 1..=3 {
             list.update(id(number), Some(MessageId(u64::from(number))));
         }
@@ -136,7 +139,8 @@ mod tests {
             limit in 0usize..8,
             steps in prop::collection::vec((0u8..16, prop::option::of(0u64..50), any::<bool>()), 1..60),
         ) {
-            let (mut list, mut app) = (List::new(limit), Vec::new());
+            let mut list = List::new(limit);
+            let mut app = Vec::new();
             let mut all = BTreeMap::new();
             for (number, newest, looks) in steps {
                 list.update(id(number), newest.map(MessageId));

@@ -549,7 +549,9 @@ impl Timeline {
         if !outbox.is_empty() || !self.pending.is_empty() || !self.changing.is_empty() {
             self.mark_outbox(&posts, &changing);
         }
-        let (me, lines, tags) = (self.me, &self.lines, &self.tags);
+        let me = self.me;
+        let lines = &self.lines;
+        let tags = &self.tags;
         Some(self.feed.changes(|id| {
             let at = match id {
                 ItemId::Post(tag) => tags.get(tag).copied(),

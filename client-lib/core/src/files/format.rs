@@ -101,7 +101,8 @@ pub(super) fn little(bytes: &[u8], at: usize, length: usize) -> Option<u32> {
 /// Finds the frame header. Decoders disagree about stray bytes and about a second header, so both
 /// are rejected.
 fn jpeg(bytes: &[u8]) -> Option<(u32, u32)> {
-    let (mut at, mut found) = (2, None);
+    let mut at = 2;
+    let mut found = None;
     loop {
         match bytes.get(at..at + 2) {
             None | Some(SCAN) => return found,

@@ -166,7 +166,9 @@ mod tests {
 
         /// Sends pieces for 20 s. Returns the longest queue, and the use of the link in percent.
         fn upload(&mut self) -> (u64, u64) {
-            let (start_ms, mut longest_ms, mut bytes) = (self.now_ms, 0, 0);
+            let start_ms = self.now_ms;
+            let mut longest_ms = 0;
+            let mut bytes = 0;
             while self.now_ms < start_ms + 20_000 {
                 let stride = self.pace.next();
                 let spread_ms = stride.spread_ms(stride.size);

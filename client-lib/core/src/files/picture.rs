@@ -51,7 +51,8 @@ impl OutgoingPicture {
         let format = Format::of(bytes)?;
         let metadata::Stripped { bytes: stripped, is_photo, has_profile } = metadata::strip(format, bytes)?;
         let (width, height) = dimensions(&stripped)?;
-        let (short, long) = (u64::from(width.min(height)), u64::from(width.max(height)));
+        let short = u64::from(width.min(height));
+        let long = u64::from(width.max(height));
         let treatment = if short * long > PICTURE_PIXELS {
             Treatment::File
         } else if is_photo && long * WIDEST.1 <= short * WIDEST.0 {

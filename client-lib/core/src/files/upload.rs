@@ -268,7 +268,8 @@ impl Uploads {
         }
         let node = if self.is_renewing { None } else { nodes.get(self.skipped % nodes.len().max(1)) };
         while let Some(node) = node {
-            let (requests, bytes) = (self.flights().count(), self.flights().map(|flight| flight.length).sum());
+            let requests = self.flights().count();
+            let bytes = self.flights().map(|flight| flight.length).sum();
             let due = self.all.iter_mut().filter(|upload| upload.is_ready() && upload.not_before_ms <= now_ms);
             let rank =
                 |upload: &Upload| (upload.owner == Owner::Nobody, upload.file.size - upload.offset > ALMOST_DONE);
@@ -280,7 +281,8 @@ impl Uploads {
             self.last_id += 1;
             let mut stride = self.pace.next();
             stride.size = stride.size.min(self.ceiling.bytes());
-            let (id, request) = (TransferId(self.last_id), upload.request(node, bearer, stride));
+            let id = TransferId(self.last_id);
+            let request = upload.request(node, bearer, stride);
             let piece = request.body.as_ref().inspect(|_| self.pace.began(now_ms));
             let (length, spread_ms) =
                 piece.map_or((0, 0), |piece| (piece.range.end - piece.range.start, piece.spread_ms));
@@ -412,7 +414,8 @@ impl Uploads {
 
     /// Handles a request without an answer, or with a `status` that anybody may have sent.
     fn missed(&mut self, index: usize, flight: &Flight, status: Option<u16>, outage: Outage) -> Verdict {
-        let (upload, is_too_large) = (&mut self.all[index], status == Some(413));
+        let upload = &mut self.all[index];
+        let is_too_large = status == Some(413);
         match (upload.step, status) {
             (Step::Delete, Some(204)) => upload.step = Step::Stored,
             (Step::Ask, Some(_)) if !is_too_large => upload.step = Step::Send,

@@ -207,7 +207,8 @@ impl Drafts {
             Some(base) => draft.merge(base, new),
             None => draft = new,
         }
-        let (mut drafts, mut changed) = (self.clone(), text.to_owned());
+        let mut drafts = self.clone();
+        let mut changed = text.to_owned();
         drafts.set(&mut changed, draft);
         if drafts.encode().len() + changed.len() > DRAFT_BYTES.max(self.encode().len() + text.len()) {
             return Err(Error::TooLong { what: "the draft, with the others of its conversation,", limit: DRAFT_BYTES });
@@ -280,7 +281,8 @@ impl Drafts {
 }
 
 fn take_subject(reader: &mut Reader) -> Result<Option<DraftSubject>, DecodeError> {
-    let (item, seq): (Option<String>, _) = (Wire::take(reader)?, Wire::take(reader)?);
+    let item: Option<String> = Wire::take(reader)?;
+    let seq = Wire::take(reader)?;
     Ok(item.and_then(|item| item.parse().ok()).map(|item| DraftSubject { item, seq }))
 }
 

@@ -35,7 +35,8 @@ pub enum Erasure {
 impl Erasure {
     /// Returns what an event of the log erases.
     pub(crate) fn of(event: &Event) -> Option<Self> {
-        let (message, counts) = (event.refers_to, event.content_type != ContentType::Erased && is_understood(event));
+        let message = event.refers_to;
+        let counts = event.content_type != ContentType::Erased && is_understood(event);
         match event.kind.relation() {
             EventRelation::Erases => Some(Self::Deleted(message)),
             EventRelation::Replaces if counts => Some(Self::Edit(Box::new(event.clone()))),

@@ -81,7 +81,8 @@ pub(crate) fn spans_with(text: &str, formatted: bool, resolve: Resolve<'_>) -> V
         return spans.0;
     }
     // Each line has the length of the longest closing fence after it.
-    let (mut lines, mut longest) = (Vec::new(), 0);
+    let mut lines = Vec::new();
+    let mut longest = 0;
     for line in text.split_inclusive('\n').rev() {
         lines.push((line, longest));
         longest = longest.max(closing_fence(line));
@@ -99,7 +100,8 @@ pub(crate) fn spans_with(text: &str, formatted: bool, resolve: Resolve<'_>) -> V
             spans.push(code, SpanKind::CodeBlock, Style::default());
         } else {
             let quoted = line.strip_prefix("> ");
-            let (line, style) = (quoted.unwrap_or(line), Style { quote: quoted.is_some(), ..Style::default() });
+            let line = quoted.unwrap_or(line);
+            let style = Style { quote: quoted.is_some(), ..Style::default() };
             let item = list_item(line);
             if let Some((indentation, _)) = item {
                 spans.push(&[indentation, BULLET].concat(), SpanKind::Text, style);
@@ -248,7 +250,9 @@ fn tokens(line: &str, formatted: bool) -> Vec<Token<'_>> {
     let mut tokens = Vec::new();
     let mut open = [None::<Opening>; MARKS.len()];
     // `word` is the start of the last letter, link or code.
-    let (mut done, mut at, mut word) = (0, 0, 0);
+    let mut done = 0;
+    let mut at = 0;
+    let mut word = 0;
     while let Some(letter) = line[at..].chars().next() {
         let (before, rest) = line.split_at(at);
         let run = &rest[..rest.len() - rest.trim_start_matches(letter).len()];

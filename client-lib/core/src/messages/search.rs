@@ -81,7 +81,8 @@ pub fn excerpt(text: &str, query: &Query) -> Option<Vec<Part>> {
             parts.push(Part { text, is_match });
         }
     };
-    let (mut at, mut before) = (shown.start, if shown.start == 0 { "" } else { "…" });
+    let mut at = shown.start;
+    let mut before = if shown.start == 0 { "" } else { "…" };
     for extent in matches {
         push([before, &text[at..extent.start], ""], false);
         (at, before) = (extent.end, "");

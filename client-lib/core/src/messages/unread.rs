@@ -62,7 +62,8 @@ pub struct Unread {
 impl Unread {
     /// Encodes the messages up to `cursor` for the store. Blocks are not a part of that.
     pub(crate) fn encode(&self, cursor: Seq) -> Bytes {
-        let (mut out, mut before) = (Vec::new(), 0);
+        let mut out = Vec::new();
+        let mut before = 0;
         self.runs.get(STORED_RUNS).map_or(cursor.0, |run| run.first.0 - 1).put(&mut out);
         for run in self.runs.iter().take(STORED_RUNS) {
             for number in [run.first.0.saturating_sub(before), run.last.0 - run.first.0, run.author.0] {
@@ -75,7 +76,9 @@ impl Unread {
 
     /// Returns the stored messages, and the seq up to which they are complete.
     pub(crate) fn decode(stored: Bytes) -> Option<(Self, Seq)> {
-        let (reader, mut unread, mut last) = (&mut Reader::new(stored), Self::default(), 0);
+        let reader = &mut Reader::new(stored);
+        let mut unread = Self::default();
+        let mut last = 0;
         let until = u64::take(reader).ok()?;
         while reader.remaining() > 0 {
             let mut number = || u64::take(reader).ok();
@@ -122,7 +125,8 @@ impl Unread {
     pub(crate) fn replace(&mut self, event: &Event, me: AccountId) {
         self.remove(event.seq);
         if counts(event, me) {
-            let (run, at) = (Run::of(event), self.runs.partition_point(|run| run.last < event.seq));
+            let run = Run::of(event);
+            let at = self.runs.partition_point(|run| run.last < event.seq);
             self.shown += 1;
             match at.checked_sub(1).and_then(|before| self.runs.get_mut(before)) {
                 Some(before) if before.is_continued_by(&run) => before.last = run.last,
@@ -396,7 +400,8 @@ mod tests {
 
     #[test]
     fn mentions_come_from_the_server_and_from_newer_messages() {
-        let (mut server, mut held) = (ServerCount::default(), Unread::default());
+        let mut server = ServerCount::default();
+        let mut held = Unread::default();
         let mut arrives = |server: &mut ServerCount, event: Event| {
             held.newer(&event, ME);
             server.event(&event, ME, &held);

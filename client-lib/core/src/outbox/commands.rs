@@ -28,7 +28,8 @@ impl Outbox {
         draft.state.sealed = None;
         draft.state.is_yielding = false;
         self.may_have_deferred |= draft.state.deferred.is_some();
-        let (tag, writer) = (Some(tag), self.writer);
+        let tag = Some(tag);
+        let writer = self.writer;
         let item = Item { local, tag, writer, number: None, draft, created_ms: now_ms, void: None };
         if item.draft.needs_upload() {
             effects.changes.push(Change::Put(item.clone()));

@@ -84,10 +84,12 @@ impl Outbox {
     ///
     /// Returns the edits that have become the text of an unsent message, each with that message.
     pub(crate) fn settle_deferred(&mut self, effects: &mut Effects) -> Vec<(LocalId, LocalId)> {
-        let (posts, mut merged) = (self.deferred_posts(), Vec::new());
+        let posts = self.deferred_posts();
+        let mut merged = Vec::new();
         self.may_have_deferred = !posts.is_empty();
         for Item { local, draft, .. } in posts.into_iter().filter(|post| post.void.is_none()) {
-            let (tag, is_edit) = (draft.state.deferred, draft.kind == EventKind::Edit);
+            let tag = draft.state.deferred;
+            let is_edit = draft.kind == EventKind::Edit;
             let kept = self.kept.values().find(|kept| kept.item.tag == tag).map(|kept| (kept.item.local, kept.outcome));
             let queued = self.all().find(|entry| entry.item.tag == tag && !entry.reported);
             let (message, refusal) = match (kept, queued) {

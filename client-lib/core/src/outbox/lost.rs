@@ -94,10 +94,12 @@ impl Outbox {
     /// Keeps a stored message that the server has lost, as a refused post. `tag` is used if the
     /// message has none.
     pub fn keep_lost(&mut self, (local, tag): (LocalId, PostTag), message: Event, effects: &mut Effects) {
-        let (tag, created_ms) = (message.extensions.tag().or(Some(tag)), message.time_ms);
+        let tag = message.extensions.tag().or(Some(tag));
+        let created_ms = message.time_ms;
         let expires_ms = message.expires_ms();
         let has_timer = is_disappearing(&message);
-        let (seq, mut draft) = (message.seq, Draft::of(message));
+        let seq = message.seq;
+        let mut draft = Draft::of(message);
         if !has_timer {
             // A retry would seal the server's retention as the user's timer.
             draft.extensions = draft.extensions.with_expiry(None);

@@ -130,7 +130,8 @@ mod tests {
 
     #[test]
     fn a_deletion_gets_its_number_when_earlier_texts_are_answered() {
-        let (mut outbox, effects) = (Outbox::new(WriterId([1; 16]), 10), &mut Effects::default());
+        let mut outbox = Outbox::new(WriterId([1; 16]), 10);
+        let effects = &mut Effects::default();
         outbox.set_privacy(Privacy::Encrypted);
         outbox.stream_opening(10);
         outbox.confirmed(PostNo(0), Seq(1), effects);

@@ -167,7 +167,9 @@ mod tests {
     #[test]
     fn pauses_grow_and_nodes_alternate_until_the_patience_ends() {
         let nodes = ["a", "b"].map(str::to_owned);
-        let (mut retries, mut now_ms, mut steps) = (Retries::new(1_000), 1_000, Vec::new());
+        let mut retries = Retries::new(1_000);
+        let mut now_ms = 1_000;
+        let mut steps = Vec::new();
         while let Next::Pause(ms) = retries.failed(&Error::timeout("a download"), now_ms) {
             now_ms += ms;
             steps.push((ms, retries.node(&nodes)));
@@ -212,7 +214,8 @@ mod tests {
 
     #[test]
     fn a_token_is_renewed_once_and_a_lasting_failure_is_not_repeated() {
-        let (mut retries, error) = (Retries::new(0), refused(ErrorCode::Unauthenticated, 0));
+        let mut retries = Retries::new(0);
+        let error = refused(ErrorCode::Unauthenticated, 0);
         assert_eq!([retries.failed(&error, 0), retries.failed(&error, 0)], [Next::Renew, Next::GiveUp]);
         for error in [refused(ErrorCode::NotFound, 0), Error::Closed(ErrorCode::None)] {
             assert_eq!(Retries::new(0).failed(&error, 0), Next::GiveUp, "{error}");

@@ -110,7 +110,8 @@ mod tests {
         fn events_do_not_depend_on_how_the_stream_is_cut(mut cuts in prop::collection::vec(0..STREAM.len(), 0..20)) {
             cuts.extend([0, STREAM.len()]);
             cuts.sort_unstable();
-            let (mut stream, mut events) = (EventStream::default(), Vec::new());
+            let mut stream = EventStream::default();
+            let mut events = Vec::new();
             for piece in cuts.windows(2) {
                 stream.push(&STREAM.as_bytes()[piece[0]..piece[1]]).unwrap();
                 while let Some(event) = stream.next_event().unwrap() {

@@ -148,7 +148,8 @@ impl Comparison {
 
     /// Returns the first and the last seq of the next page.
     fn range(&self) -> Option<(Seq, Seq)> {
-        let (first, last) = (self.next.first()?.0.seq, self.next.last()?.0.seq);
+        let first = self.next.first()?.0.seq;
+        let last = self.next.last()?.0.seq;
         Some((first.max(Seq(last.next().0.saturating_sub(CHUNK.into()))), last))
     }
 

@@ -59,9 +59,10 @@ mod tests {
 
     #[test]
     fn a_change_shows_in_its_message_also_after_too_many_others() {
-        let (conversation, other) = (ConversationId([1; 16]), ConversationId([2; 16]));
-        let (mut revisions, erase) =
-            (Revisions::default(), Change::Erase { conversation, erasure: Erasure::Deleted(Seq(3)) });
+        let conversation = ConversationId([1; 16]);
+        let other = ConversationId([2; 16]);
+        let mut revisions = Revisions::default();
+        let erase = Change::Erase { conversation, erasure: Erasure::Deleted(Seq(3)) };
         revisions.follow(&erase);
         assert_eq!([2, 3, 4].map(|seq| revisions.has_changed_since(0, conversation, Seq(seq))), [false, true, false]);
         assert!(!revisions.has_changed_since(0, other, Seq(3)));

@@ -48,7 +48,8 @@ fn a_refused_deletion_does_not_hide_a_later_revocation() {
 #[test]
 fn a_log_in_with_an_id_token_takes_the_handle_from_the_server() {
     let mut shell = Shell::new(&["a"]);
-    let (id_token, handle) = ("jwt".to_owned(), Some("wish".to_owned()));
+    let id_token = "jwt".to_owned();
+    let handle = Some("wish".to_owned());
     let log_in = IdTokenLogIn { server: "a".to_owned(), id_token, handle, device_name: String::new() };
     shell.command(1, Command::LogInWithIdToken(log_in));
     let (call, request) = shell.calls().remove(0);

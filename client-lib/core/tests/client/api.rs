@@ -102,7 +102,8 @@ macro_rules! all_fail {
 fn no_call_with_a_result_succeeds_with_a_wrong_answer() {
     let link = GroupLink { server: String::new(), conversation: ROOM, secret: [0; 16] };
     let push = PushRegistration { target: PushTarget::Fcm { token: String::new() }, preview: false, quiet: None };
-    let (messages, comment) = (Vec::new(), String::new());
+    let messages = Vec::new();
+    let comment = String::new();
     let report = Report { conversation: ROOM, account: BOB, messages, reason: ReportReason::Spam, comment };
     for answer in [Answer::Done, Answer::TransferToken { token: String::new(), expires_in_s: 0 }] {
         let api = api(Some(answer.clone()));
@@ -128,7 +129,8 @@ fn no_call_with_a_result_succeeds_with_a_wrong_answer() {
 
 #[test]
 fn no_call_without_a_result_succeeds_with_a_wrong_answer() {
-    let (api, text) = (api(Some(Answer::Body(Bytes::new()))), String::new);
+    let api = api(Some(Answer::Body(Bytes::new())));
+    let text = String::new;
     let credentials = || Credentials {
         server: text(),
         handle: text(),

@@ -249,7 +249,8 @@ fn a_refusal_over_quic_is_not_repeated_over_a_websocket() {
 fn a_welcome_over_quic_ends_the_race() {
     let mut device = Device::start();
     device.pass(500);
-    let (quic, websocket) = (device.last(Quic), device.last(WebSocket));
+    let quic = device.last(Quic);
+    let websocket = device.last(WebSocket);
     device.connect(quic);
     device.welcome(quic, &[]);
     assert!(device.is_disconnected(websocket));

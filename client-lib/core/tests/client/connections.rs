@@ -141,7 +141,8 @@ fn a_command_waits_longer_on_a_slow_link_and_while_its_answer_flows() {
         shell.command(1, Command::Request(Method::NewTokens, Vec::new().into()));
         let answer =
             Response { id: RequestId(1), code: ErrorCode::None, retry_after_ms: 0, body: vec![0; 30_000].into() };
-        let (stream, frame) = (shell.stream(StreamType::Control), answer.to_frame());
+        let stream = shell.stream(StreamType::Control);
+        let frame = answer.to_frame();
         for (second, piece) in (1..=time_out_s).zip(frame.chunks(500)) {
             shell.now_ms += 1_000;
             shell.handle(if second <= flowing_s {

@@ -123,7 +123,8 @@ fn a_block_hides_texts_reactions_and_mentions_until_it_ends() {
     ] {
         shell.down(StreamType::Conversation, &event);
     }
-    let (mut lines, text) = (Vec::new(), Content::Text("x".to_owned()));
+    let mut lines = Vec::new();
+    let text = Content::Text("x".to_owned());
     for (standing, content, count) in
         [(Standing::Normal, &text, 1), (Standing::Blocked(BOB), &Content::Blocked, 0), (Standing::Normal, &text, 1)]
     {

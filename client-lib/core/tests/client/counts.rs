@@ -98,7 +98,8 @@ fn rove_6_9_2_a_group_that_was_left_has_no_counts() {
 
 #[test]
 fn a_device_that_lacks_a_deletion_follows_the_inbox_entry() {
-    let (mut shell, message) = (listing(), naming(event(1, 1), &[ME]));
+    let mut shell = listing();
+    let message = naming(event(1, 1), &[ME]);
     shell.down(StreamType::Inbox, &line(2, 1, &message));
     assert_eq!((counts(&shell), room(&shell).last.unwrap().text()), ((1, 0), Some("x")));
     shell.down(StreamType::Inbox, &line(4, 0, &message.erased().unwrap()));
@@ -107,7 +108,8 @@ fn a_device_that_lacks_a_deletion_follows_the_inbox_entry() {
 
 #[test]
 fn the_list_shows_the_last_edit_of_a_conversation_that_was_never_opened() {
-    let (mut shell, mut line) = (listing(), line(9, 1, &naming(event(5, 1), &[ME])));
+    let mut shell = listing();
+    let mut line = line(9, 1, &naming(event(5, 1), &[ME]));
     line.extensions = line.extensions.with(LineExtension::LastEdit.0, listed(&edit(7, 5, &[])).encode_body().into());
     shell.down(StreamType::Inbox, &line);
     let last = room(&shell).last.unwrap();
@@ -130,7 +132,8 @@ fn a_deleted_reply_leaves_the_number_of_replies() {
 
 #[test]
 fn an_edit_keeps_only_the_mentions_that_did_not_come_from_the_text() {
-    let (other, answered) = (AccountId(8), AccountId(9));
+    let other = AccountId(8);
+    let answered = AccountId(9);
     let formatted = Extensions::default().with_format(true);
     let own = Event { author: ME, body: "@otto".into(), extensions: formatted, refers_to: Seq(1), ..event(2, 0) };
     for (text, mentions, everyone) in [

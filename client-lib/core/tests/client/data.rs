@@ -70,7 +70,8 @@ proptest! {
     /// One app has a feed, and the other reads the store.
     #[test]
     fn each_item_has_the_data_of_its_newest_text(steps in prop::collection::vec((0..6, 0..3, 0..9_usize), 1..25)) {
-        let ((mut watching, _), (mut reading, _)) = (Shell::in_room(&[]), Shell::in_room(&[]));
+        let (mut watching, _) = Shell::in_room(&[]);
+        let (mut reading, _) = Shell::in_room(&[]);
         open_timeline(&mut watching);
         let mut log = Vec::new();
         let mut shown = Vec::new();
@@ -112,7 +113,8 @@ proptest! {
 
 #[test]
 fn a_feed_shows_the_new_data_of_a_queued_message() {
-    let (mut shell, mut items) = (Shell::new(&["a"]), Vec::new());
+    let mut shell = Shell::new(&["a"]);
+    let mut items = Vec::new();
     shell.command(0, Command::Open(ROOM));
     open_timeline(&mut shell);
     for data in [Some(card(1)), Some(card(2)), None] {
@@ -130,7 +132,8 @@ fn a_feed_shows_the_new_data_of_a_queued_message() {
 
 #[test]
 fn an_item_is_sent_again_when_its_known_author_turns_out_to_be_a_bot() {
-    let (mut shell, mut items) = (Shell::new(&["a"]), Vec::new());
+    let mut shell = Shell::new(&["a"]);
+    let mut items = Vec::new();
     shell.command(0, Command::Start);
     shell.command(0, Command::Open(ROOM));
     shell.handle(Event::Connected { connection: shell.connections[0].0, early: None });

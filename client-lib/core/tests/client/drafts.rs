@@ -122,7 +122,8 @@ impl Device {
     }
 
     fn refuse(&mut self, number: u64) {
-        let (post_no, code) = (PostNo(number), ErrorCode::Forbidden);
+        let post_no = PostNo(number);
+        let code = ErrorCode::Forbidden;
         let refused = Refused { post_no, code, consumed: true, expected: post_no.next(), retry_after_ms: 0 };
         self.shell.down(StreamType::Conversation, &refused);
         self.store();
@@ -213,7 +214,8 @@ fn a_refused_edit_keeps_its_text_until_it_is_dismissed() {
 
 #[test]
 fn a_draft_finds_its_message_after_a_restart() {
-    let (mut device, mut draft) = (Device::after_hello(Shell::in_room(&[]).0), SavedDraft::new(None));
+    let mut device = Device::after_hello(Shell::in_room(&[]).0);
+    let mut draft = SavedDraft::new(None);
     draft.reply = Some(DraftSubject::new(HELLO, None));
     device.run(Command::UpdateDraft(ROOM, Box::new((draft, None))));
     device.run(Command::SaveDraft(ROOM, "the released call".to_owned()));

@@ -162,7 +162,8 @@ fn a_row_of_an_earlier_release_asks_for_its_journal_once() {
 #[test]
 fn a_lost_message_follows_its_queued_edit_or_deletion() {
     for (kind, offered) in [(EventKind::Edit, Some("new")), (EventKind::Deletion, None)] {
-        let (mut outbox, effects) = (Outbox::new(WriterId([1; 16]), 9), &mut Effects::default());
+        let mut outbox = Outbox::new(WriterId([1; 16]), 9);
+        let effects = &mut Effects::default();
         outbox.enqueue((LocalId(1), PostTag([1; 16])), Draft::text(kind, Seq(1), "new"), 0, effects).unwrap();
         outbox.keep_lost((LocalId(2), PostTag([2; 16])), event(1, 5), effects);
         assert_eq!(outbox.pending().get(1).map(|post| &post.draft.body[..]), offered.map(str::as_bytes));
@@ -189,8 +190,8 @@ fn an_erasure_of_the_journal_lowers_the_stored_count() {
         let mut shell = synced();
         let mut disk = Disk::default();
         shell.down(StreamType::Inbox, &line(ROOM, 3, Standing::Normal, &event(1, 5)));
-        let (mut line, journal) =
-            (line(ROOM, 3, Standing::Normal, &event(2, 5)), JournalHead::new(MessageId(9), MessageId(9)));
+        let mut line = line(ROOM, 3, Standing::Normal, &event(2, 5));
+        let journal = JournalHead::new(MessageId(9), MessageId(9));
         line.extensions = line.extensions.with(LineExtension::Erasures.0, journal.encode_body().into());
         shell.down(StreamType::Inbox, &line);
         assert_eq!(store(&mut shell, &mut disk), 2);

@@ -35,7 +35,8 @@ fn a_message_leaves_feed_list_numbers_and_store_at_its_time() {
     world.say(brief(2, None));
     world.say(brief(3, Some(Seq(1))));
     let state = |world: &mut World| {
-        let (items, client) = (world.look(), &world.shell.client);
+        let items = world.look();
+        let client = &world.shell.client;
         let summary = client.summary(client.conversation(ROOM).unwrap(), 0);
         (
             items.len(),

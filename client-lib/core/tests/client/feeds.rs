@@ -132,7 +132,8 @@ fn a_deleted_reaction_stays_deleted_when_older_messages_load() {
         [&messages[..], &[reacts(5, 1), reacts(7, 2), reacts(8, 6), refers(9, EventKind::Deletion, 8)]].concat();
     log.sort_by_key(|event| event.seq);
     let loaded = Loaded { conversations: vec![row(ROOM, 9, 9)], ..Loaded::default() };
-    let (mut shell, mut app) = (Shell::with(&["a"], loaded), App::default());
+    let mut shell = Shell::with(&["a"], loaded);
+    let mut app = App::default();
     shell.command(0, Command::OpenFeed(TIMELINE, Shows::Timeline(ROOM)));
     for _ in 0..2 {
         more(&mut shell, &log, End::Older, 2).unwrap();
@@ -148,7 +149,8 @@ fn a_deleted_reaction_stays_deleted_when_older_messages_load() {
 #[test]
 fn a_message_that_arrives_during_a_write_is_shown() {
     let loaded = Loaded { conversations: vec![row(ROOM, 3, 3)], ..Loaded::default() };
-    let (mut shell, mut app) = (Shell::with(&["a"], loaded), App::default());
+    let mut shell = Shell::with(&["a"], loaded);
+    let mut app = App::default();
     shell.command(0, Command::Start);
     shell.command(0, Command::Open(ROOM));
     shell.welcome(&[]);
@@ -177,7 +179,8 @@ fn a_message_that_arrives_during_a_write_is_shown() {
 #[test]
 fn an_offline_timeline_shows_stored_messages_and_then_fails() {
     let loaded = Loaded { conversations: vec![row(ROOM, 100, 50)], ..Loaded::default() };
-    let (mut shell, mut app) = (Shell::with(&["a"], loaded), App::default());
+    let mut shell = Shell::with(&["a"], loaded);
+    let mut app = App::default();
     shell.command(0, Command::OpenFeed(TIMELINE, Shows::Timeline(ROOM)));
     let log: Vec<LogEvent> = (51..=100).map(|seq| event(seq, 1)).collect();
     assert!(!more(&mut shell, &log, End::Older, 20).unwrap());

@@ -28,7 +28,8 @@ use super::shell::{Shell, Up, event, opened, welcome};
 use super::{BOB, ROOM, hello};
 
 pub(crate) fn photo(name: u8, size: u64) -> Attachment {
-    let (kind, key) = (FileKind::Picture, FileKey([b'K'; 32]));
+    let kind = FileKind::Picture;
+    let key = FileKey([b'K'; 32]);
     let info = FileInfo { kind, key, name: "lake.jpg".into(), size, ..FileInfo::default() };
     Attachment { file: FileRef { sha256: FileHash([name; 32]), size: segments::sealed_size(size) }, info }
 }
@@ -254,7 +255,8 @@ fn assert_sent_alone(shell: &mut Shell, text: &str) {
 fn a_text_is_sent_without_a_preview_that_the_server_refuses() {
     // A request to a stranger, a server without files, and a full quota.
     for (status, text, sent) in [(403, "see", "see"), (404, "see", "see"), (413, "", "https://a.example/")] {
-        let (mut shell, mut items) = (with_page(text), Vec::new());
+        let mut shell = with_page(text);
+        let mut items = Vec::new();
         shell.look(&mut items);
         shell.transfer(status);
         assert_sent_alone(&mut shell, sent);
@@ -286,7 +288,8 @@ fn a_text_does_not_wait_for_a_server_that_takes_no_uploads_for_now() {
 
     let mut shell = with_page("see");
     let body = r#"{"error":{"code":"","number":1,"message":"","retry_after_ms":60000}}"#.into();
-    let (id, answer) = (shell.transfers()[0].0, TransferAnswer { status: 503, body, ..TransferAnswer::default() });
+    let id = shell.transfers()[0].0;
+    let answer = TransferAnswer { status: 503, body, ..TransferAnswer::default() };
     shell.handle(Event::Transferred { id, result: Ok(answer) });
     shell.store();
     assert_sent_alone(&mut shell, "see");
@@ -304,8 +307,10 @@ fn a_photo_beside_a_preview_is_never_left_out() {
 
 /// Returns a client whose store has a waiting post, after the server has reported this head.
 fn restored(head: u64) -> (Shell, LogEvent) {
-    let (draft, tag) = (draft(&Shell::new(&["a"]), "", vec![photo(1, 100)]), Some(PostTag([1; 16])));
-    let (extensions, author) = (Extensions::with_tag(tag).with_files(&draft.files()), AccountId(1));
+    let draft = draft(&Shell::new(&["a"]), "", vec![photo(1, 100)]);
+    let tag = Some(PostTag([1; 16]));
+    let extensions = Extensions::with_tag(tag).with_files(&draft.files());
+    let author = AccountId(1);
     let posted = LogEvent { author, extensions, ..event(1, 0) };
     let item =
         Item { local: LocalId(1), tag, writer: WriterId([1; 16]), number: None, draft, created_ms: 0, void: None };
@@ -364,7 +369,8 @@ fn progress_changes_the_item_at_most_four_times_a_second() {
     let (mut shell, _) = Shell::in_room(&[]);
     shell.open_timeline();
     shell.send(1, 10_000);
-    let (id, mut items) = (shell.transfers()[0].0, Vec::new());
+    let id = shell.transfers()[0].0;
+    let mut items = Vec::new();
     shell.look(&mut items);
     let changes = (1..=100).filter(|sent| {
         shell.now_ms += 10;
@@ -478,7 +484,8 @@ fn rove_10_7_3_an_edit_changes_only_the_caption() {
 #[test]
 fn rove_10_7_4_a_message_with_false_claims_has_no_files() {
     let message = photo_event(&Shell::new(&["a"]), 1, "");
-    let (honest, huge) = (photo(1, 100).file, FileRef { size: 1 << 60, ..photo(1, 100).file });
+    let honest = photo(1, 100).file;
+    let huge = FileRef { size: 1 << 60, ..photo(1, 100).file };
     for files in [&[][..], &[huge], &[honest, honest]] {
         let item =
             timeline::line(&LogEvent { extensions: Extensions::default().with_files(files), ..message.clone() }, BOB);
@@ -543,7 +550,8 @@ fn a_group_picture_has_time_while_it_advances_and_names_its_outage() {
     let (mut shell, _) = Shell::in_room(&[]);
     shell.command(1, Command::Upload(ROOM, photo(1, 100_000).file));
     for (status, offset) in [(204, Some(8_192)), (502, None)] {
-        let (id, answer) = (shell.transfers()[0].0, TransferAnswer { status, offset, ..TransferAnswer::default() });
+        let id = shell.transfers()[0].0;
+        let answer = TransferAnswer { status, offset, ..TransferAnswer::default() };
         shell.now_ms += if offset.is_some() { 1_000 } else { 59_500 };
         shell.handle(Event::Transferred { id, result: Ok(answer) });
     }
@@ -574,7 +582,8 @@ fn an_answer_without_avatars_does_not_remove_one() {
     shell.command(0, Command::Start);
     shell.handle(Event::Connected { connection: shell.connections[0].0, early: None });
     shell.down(StreamType::Control, &welcome(&[]));
-    let (handle, avatar) = ("bob".to_owned(), Some(AvatarId([7; 8])));
+    let handle = "bob".to_owned();
+    let avatar = Some(AvatarId([7; 8]));
     let profile = Profile { account: BOB, handle: handle.clone(), name: String::new(), status: None };
     let profiles = Profiles::with_extras(vec![(profile, ProfileExtras { is_bot: false, avatar })]);
     let accounts = Accounts { accounts: vec![AccountInfo { account: BOB, handle, name: String::new() }].into() };

@@ -93,7 +93,8 @@ fn the_size_of_an_unopened_group_decides_about_the_archive() {
     for (member_count, stays) in [(100, false), (101, true)] {
         let mut shell = listing(&line(9, 1, preferring(field(Preference::Archived, &[5]))));
         assert!(room(&shell).archived);
-        let (kind, members) = (ConversationKind::Group, Vec::new().into());
+        let kind = ConversationKind::Group;
+        let members = Vec::new().into();
         let info =
             ConversationInfo { conversation: ROOM, kind, title: String::new(), head: Seq(9), member_count, members };
         respond(&mut shell, Method::GetConversation, info.encode_body());

@@ -8,7 +8,9 @@ use rove_protocol::ids::{AccountId, DeviceId, WriterId};
 const WRITER: WriterId = WriterId([1; 16]);
 
 fn otto(server: &str, device: u64) -> AccountRow {
-    let (server, handle, secret) = (server.to_owned(), "otto".to_owned(), Bytes::from_static(b"secret"));
+    let server = server.to_owned();
+    let handle = "otto".to_owned();
+    let secret = Bytes::from_static(b"secret");
     AccountRow { server, account: AccountId(7), device: DeviceId(device), handle, secret, ..AccountRow::default() }
 }
 
@@ -36,7 +38,8 @@ fn rove_14_10_2_only_tls_proves_that_a_server_is_the_same() {
 
 #[test]
 fn a_new_pin_beside_a_known_one_is_not_trusted_for_the_log_in() {
-    let (loaded, both) = (store(otto("rove://a:1?pin=A", 1)), "rove://a:1?pin=X&pin=A");
+    let loaded = store(otto("rove://a:1?pin=A", 1));
+    let both = "rove://a:1?pin=X&pin=A";
     let handover = Handover::new(&loaded, true).unwrap();
     assert_eq!(handover.address(both), "rove://a:1?pin=A");
     assert!(handover.keep(&otto(both, 2), WRITER).is_some());

@@ -127,7 +127,8 @@ fn a_conversation_without_a_loss_keeps_its_events() {
     world.member_count = Some(101);
     world.say(OTHER, &["quiet"]);
     world.restart();
-    let (backup, stored) = (world.cluster.clone(), world.disk.ids(ROOM));
+    let backup = world.cluster.clone();
+    let stored = world.disk.ids(ROOM);
     world.restore(&backup);
     world.say(ROOM, &["a", "b"]);
     world.run();

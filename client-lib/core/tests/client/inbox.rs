@@ -15,7 +15,8 @@ fn is_disconnected(shell: &Shell) -> bool {
 
 /// Closes the inbox. Returns whether the client opens it again in the same session.
 fn reopens(shell: &mut Shell, code: ErrorCode) -> bool {
-    let (stream, before) = (shell.stream(StreamType::Inbox), shell.inboxes.len());
+    let stream = shell.stream(StreamType::Inbox);
+    let before = shell.inboxes.len();
     shell.down(StreamType::Inbox, &Closed { code, last_seq: Seq(0) });
     shell.handle(Event::StreamEnded { stream, code: None });
     assert_eq!(shell.inboxes.len(), before, "the client waits first");

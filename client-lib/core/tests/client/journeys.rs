@@ -227,7 +227,8 @@ impl World {
     /// Lets the client or its peer post, and checks that the client has the event in time.
     #[track_caller]
     fn deliver(&mut self, is_talker: bool, limit_ms: u64) {
-        let (event, began_ms) = (self.room.next_event(self.shell.now_ms, 1), self.shell.now_ms);
+        let event = self.room.next_event(self.shell.now_ms, 1);
+        let began_ms = self.shell.now_ms;
         let seq = event.seq;
         if is_talker {
             self.shell.command(0, hello());
@@ -270,8 +271,11 @@ fn a_lively_chat_is_back_in_time_after_each_change_and_tunnel() {
     for (seed, kind) in (0..120).zip(KINDS.into_iter().cycle()) {
         let mut world = World::new(kind, seed);
         for _ in 0..15 {
-            let (longest_ms, is_talker) = (100 << world.below(8), world.below(2) == 0);
-            let (pause_ms, short_ms, long_ms) = (world.below(longest_ms), world.below(2_600), world.below(40_000));
+            let longest_ms = 100 << world.below(8);
+            let is_talker = world.below(2) == 0;
+            let pause_ms = world.below(longest_ms);
+            let short_ms = world.below(2_600);
+            let long_ms = world.below(40_000);
             world.pass(1 + pause_ms);
             world.network += 1;
             match world.below(6) {

@@ -57,7 +57,8 @@ impl World {
         let head = self.log.len() as u64;
         let (events, first, last): (Vec<&Event>, _, _) = match self.shell.fetches.remove(0) {
             FetchUp::Fetch(fetch) => {
-                let (at, limit) = (fetch.at.min(head + 1), u64::from(fetch.limit));
+                let at = fetch.at.min(head + 1);
+                let limit = u64::from(fetch.limit);
                 let seqs = if fetch.backward { at.saturating_sub(limit).max(1)..at } else { at..at + limit };
                 (self.log.iter().filter(|one| seqs.contains(&one.seq.0)).collect(), seqs.start, head.min(seqs.end - 1))
             }
@@ -174,7 +175,8 @@ fn logs() -> impl Strategy<Value = Vec<Event>> {
                 _ => EventKind::Message,
             };
             let root = (choice >= 7).then(|| other.extensions.thread().unwrap_or(other.seq));
-            let (target, is_reply) = (other.seq, other.extensions.thread().is_some());
+            let target = other.seq;
+            let is_reply = other.extensions.thread().is_some();
             log.push(Event { extensions: Extensions::default().with_thread(root), ..about(seq, kind, target) });
             // A store has deleted replies without their texts, and pages do not read the deletions.
             let deleted = log.iter_mut().find(|one| one.seq == target && kind == EventKind::Deletion && is_reply);
@@ -202,7 +204,8 @@ proptest! {
                     world.say(event);
                 }
                 let shown = world.look();
-                let (first, last) = (shown.first().and_then(|one| one.seq), shown.last().and_then(|one| one.seq));
+                let first = shown.first().and_then(|one| one.seq);
+                let last = shown.last().and_then(|one| one.seq);
                 prop_assert_eq!(shown, world.expected(|one| one.thread.is_none() && (first..=last).contains(&one.seq)));
             }
         }

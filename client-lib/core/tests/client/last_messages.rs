@@ -26,7 +26,8 @@ fn line(head: u64, last_message: Option<u64>) -> InboxLine {
     let unread = Some(Unread { messages: 0, mentions: Vec::new().into() });
     let last_message = last_message.map(|seq| LastMessage { seq: Seq(seq), event: None });
     let extensions = LineDetails { unread, last_message, ..LineDetails::default() }.extensions();
-    let (last_message_id, head) = (MessageId(head), Seq(head));
+    let last_message_id = MessageId(head);
+    let head = Seq(head);
     InboxLine {
         role: Role::Member,
         head,
@@ -108,7 +109,8 @@ fn the_last_message_is_fetched_if_the_stream_ends_before_it() {
 #[test]
 fn a_long_last_message_is_fetched_with_its_edit() {
     let edit = Event { kind: EventKind::Edit, refers_to: Seq(5), body: "changed".into(), ..event(7, 0) };
-    let (mut shell, mut line) = (listing(), line(9, Some(5)));
+    let mut shell = listing();
+    let mut line = line(9, Some(5));
     let last_edit = LastMessage { seq: edit.seq, event: Some(edit.encode_body().into()) };
     line.extensions = line.extensions.with(LineExtension::LastEdit.0, last_edit.encode_body().into());
     let reaction = Event { kind: EventKind::Reaction, refers_to: Seq(5), ..event(9, 1) };

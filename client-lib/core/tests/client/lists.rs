@@ -63,7 +63,8 @@ fn a_query_finds_old_titles_and_names_that_arrive_after_it() {
         ("cafe zoe", ""),
         ("former", ""),
     ];
-    let (mut shell, feeds) = (new_device(), (1..).map(FeedId).zip(cases));
+    let mut shell = new_device();
+    let feeds = (1..).map(FeedId).zip(cases);
     for (feed, (text, _)) in feeds.clone() {
         open(&mut shell, feed, text);
     }

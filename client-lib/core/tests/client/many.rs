@@ -62,7 +62,8 @@ fn a_session_visits_no_conversation_without_news() {
 fn a_deletion_that_overtakes_an_older_page_lowers_the_count() {
     let held = Held { floor: Seq(2), cursor: Seq(2), head: Seq(2), ..Held::default() };
     let conversations = vec![ConversationRow { held, ..ConversationRow::new(ROOM) }];
-    let (mut shell, mut disk) = (Shell::with(&["a"], Loaded { conversations, ..Loaded::default() }), Disk::default());
+    let mut shell = Shell::with(&["a"], Loaded { conversations, ..Loaded::default() });
+    let mut disk = Disk::default();
     shell.command(0, Command::Start);
     shell.command(0, Command::Open(ROOM));
     shell.welcome(&[]);
@@ -88,8 +89,10 @@ fn restart(world: &mut World) -> Result<(), TestCaseError> {
 
 fn play(world: &mut World, backup: &mut Cluster, step: u8, number: u64) {
     let earlier = Seq((world.cluster.logs[&ROOM].len() as u64).saturating_sub(number).max(1));
-    let (author, time_ms) = (AccountId(1 + number % 3), world.shell.now_ms);
-    let (message, none) = (Event { author, time_ms, post_no: PostNo(0), ..event(1, 5) }, Extensions::default());
+    let author = AccountId(1 + number % 3);
+    let time_ms = world.shell.now_ms;
+    let message = Event { author, time_ms, post_no: PostNo(0), ..event(1, 5) };
+    let none = Extensions::default();
     let event = match step {
         0 => return world.shell.command(0, Command::MarkRead(ROOM, earlier.into())),
         1 => return backup.clone_from(&world.cluster),

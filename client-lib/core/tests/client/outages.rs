@@ -147,7 +147,8 @@ fn rove_7_2_3_a_foreign_answer_neither_succeeds_nor_refuses() {
     for status in [200, 201, 202, 302, 307, 400, 401, 403, 404, 407, 410, 413, 429, 502, 503, 511] {
         for body in ["", "<html>", "{}", r#"{"error":{"code":401,"message":"denied"}}"#, &almost] {
             for command in calls_of_the_account() {
-                let (mut shell, case) = (Shell::new(&["a"]), format!("{command:?}: {status} {body}"));
+                let mut shell = Shell::new(&["a"]);
+                let case = format!("{command:?}: {status} {body}");
                 shell.command(1, command);
                 let first = shell.calls();
                 let error = loop {

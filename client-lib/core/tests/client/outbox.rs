@@ -270,7 +270,9 @@ fn a_post_that_was_cancelled_or_refused_is_not_sent_after_a_power_failure() {
     };
     let refuse = |outbox: &mut Outbox, effects: &mut Effects| outbox.refuse(ErrorCode::Forbidden, false, effects);
     for end in [&cancel as &dyn Fn(&mut Outbox, &mut Effects), &refuse] {
-        let (mut outbox, mut effects, mut disk) = (Outbox::new(WRITER, 10), Effects::default(), Disk::default());
+        let mut outbox = Outbox::new(WRITER, 10);
+        let mut effects = Effects::default();
+        let mut disk = Disk::default();
         outbox.enqueue(name(1), hello(), 0, &mut effects).unwrap();
         disk.write(&mut effects);
         end(&mut outbox, &mut effects);
@@ -316,7 +318,8 @@ fn posts_refused_in_one_flight_count_as_one_refusal() {
             outbox.enqueue(name(number), hello(), 0, &mut effects).unwrap();
         }
         for post_no in sent(&mut outbox) {
-            let (code, post_no) = (ErrorCode::Unavailable, PostNo(post_no));
+            let code = ErrorCode::Unavailable;
+            let post_no = PostNo(post_no);
             let refused = Refused { post_no, code, consumed: false, expected: PostNo(1), retry_after_ms: 250 };
             outbox.refused(&refused, 0, 0, &mut effects);
         }
@@ -329,7 +332,8 @@ fn posts_refused_in_one_flight_count_as_one_refusal() {
 }
 
 fn gap(post_no: u64, expected: u64) -> Refused {
-    let (post_no, expected) = (PostNo(post_no), PostNo(expected));
+    let post_no = PostNo(post_no);
+    let expected = PostNo(expected);
     Refused { post_no, code: ErrorCode::Gap, consumed: false, expected, retry_after_ms: 0 }
 }
 
@@ -346,7 +350,8 @@ fn two_in_flight() -> Outbox {
 // client's previous node, after the second post has reached this one.
 #[test]
 fn a_gap_that_is_already_closed_needs_no_new_writer() {
-    let (event, busy) = (event(1, (WRITER, 1), PostTag([1; 16])), Refused { code: ErrorCode::Busy, ..gap(1, 1) });
+    let event = event(1, (WRITER, 1), PostTag([1; 16]));
+    let busy = Refused { code: ErrorCode::Busy, ..gap(1, 1) };
     let answer = Posted { post_no: PostNo(1), seq: Seq(1), message_id: MessageId(1), time_ms: 1 };
     let turned_away = |outbox: &mut Outbox, effects: &mut Effects| {
         outbox.refused(&busy, 0, 0, effects);
@@ -354,7 +359,8 @@ fn a_gap_that_is_already_closed_needs_no_new_writer() {
     };
     let unknown = |outbox: &mut Outbox, effects: &mut Effects| outbox.posted(&answer, effects);
     for first in [&turned_away as &dyn Fn(&mut Outbox, &mut Effects), &unknown] {
-        let (mut outbox, mut effects) = (two_in_flight(), Effects::default());
+        let mut outbox = two_in_flight();
+        let mut effects = Effects::default();
         first(&mut outbox, &mut effects);
         outbox.refused(&gap(2, 1), 0, 0, &mut effects);
         assert!(!effects.needs_writer);
@@ -365,9 +371,11 @@ fn a_gap_that_is_already_closed_needs_no_new_writer() {
 
 #[test]
 fn a_gap_below_an_answered_post_needs_a_new_writer() {
-    let (mut outbox, mut effects) = (two_in_flight(), Effects::default());
+    let mut outbox = two_in_flight();
+    let mut effects = Effects::default();
     for number in [1, 2] {
-        let (post_no, seq) = (PostNo(number), Seq(number));
+        let post_no = PostNo(number);
+        let seq = Seq(number);
         outbox.posted(&Posted { post_no, seq, message_id: MessageId(number), time_ms: number }, &mut effects);
     }
     outbox.enqueue(name(3), hello(), 0, &mut effects).unwrap();
@@ -380,7 +388,8 @@ fn a_gap_below_an_answered_post_needs_a_new_writer() {
 
 #[test]
 fn the_oldest_refused_post_stays_stored_until_its_number_is_used_up() {
-    let (mut outbox, mut effects) = (restarted(&[], 0, 0), Effects::default());
+    let mut outbox = restarted(&[], 0, 0);
+    let mut effects = Effects::default();
     for number in (1..=u8::MAX).take(REFUSED_KEPT + 1) {
         // Only the first post has a stream, and gets a number.
         outbox.enqueue(name(number), hello(), 0, &mut effects).unwrap();

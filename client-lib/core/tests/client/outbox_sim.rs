@@ -604,7 +604,10 @@ fn late_posts_do_not_change_the_writer() {
 #[test]
 fn the_simulation_restores_backups_and_changes_writers() {
     for copies in [Copies::Ancestors, Copies::Any] {
-        let (mut restores, mut unnoticed, mut writers, mut posted) = (0, 0, 0, 0);
+        let mut restores = 0;
+        let mut unnoticed = 0;
+        let mut writers = 0;
+        let mut posted = 0;
         for seed in 1..20 {
             let sim = Sim::new(seed * 7_919).run(1_500, copies);
             restores += sim.restores;

@@ -45,7 +45,8 @@ fn an_own_message_posted_during_a_read_is_not_missing() {
         _ => None,
     });
     let post = post.unwrap();
-    let (writer, extensions) = (WriterId([1; 16]), post.extensions.clone());
+    let writer = WriterId([1; 16]);
+    let extensions = post.extensions.clone();
     let posted = LogEvent { author: AccountId(1), writer, post_no: post.post_no, extensions, ..event(1, 1) };
     shell.down(StreamType::Conversation, &posted);
     shell.store();

@@ -125,7 +125,8 @@ fn refused_look_ups_do_not_hold_a_post_for_ever() {
 
 #[test]
 fn replies_and_edits_fetch_a_message_that_the_device_lacks() {
-    let (mut shell, seq) = (offline(), Seq(3));
+    let mut shell = offline();
+    let seq = Seq(3);
     for quiet_reply in [false, true] {
         let options = PostOptions { reply_to: Some(seq.into()), quiet_reply, ..PostOptions::default() };
         shell.command(1, options.command(ROOM, draft(&shell, "@pia", options)));

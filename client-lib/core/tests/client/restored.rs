@@ -245,7 +245,8 @@ impl World {
     }
 
     fn line(&self, id: ConversationId, log: &[LogEvent]) -> InboxLine {
-        let (last, read) = (log.last().unwrap(), self.cluster.read.get(&id).copied().unwrap_or_default());
+        let last = log.last().unwrap();
+        let read = self.cluster.read.get(&id).copied().unwrap_or_default();
         let messages = log.iter().filter(|event| event.seq > read && counts(event, ME)).count() as u64;
         let unread = Some(Unread { messages, mentions: Vec::new().into() });
         let line = InboxLine {
@@ -349,7 +350,9 @@ impl World {
         if kind == EventKind::Void {
             return self.send(stream, &refused(ErrorCode::Cancelled, true));
         }
-        let (author, device, writer) = (ME, DeviceId(1), open.writer);
+        let author = ME;
+        let device = DeviceId(1);
+        let writer = open.writer;
         let event = LogEvent {
             kind,
             author,
@@ -384,7 +387,9 @@ impl World {
             }
             Method::CreateDirect => {
                 let head = self.append(direct(), LogEvent { kind: EventKind::Created, ..event(1, 0) }).seq;
-                let (kind, title, members) = (ConversationKind::Direct, String::new(), Vec::new().into());
+                let kind = ConversationKind::Direct;
+                let title = String::new();
+                let members = Vec::new().into();
                 ConversationInfo { conversation: direct(), kind, title, head, member_count: 2, members }.encode_body()
             }
             other => panic!("{other}"),

@@ -128,7 +128,8 @@ impl World {
 
     /// Lets time pass, but stops as soon as `is_over`. Returns the time that has passed.
     fn pass_until(&mut self, ms: u64, is_over: impl Fn(&Self) -> bool) -> u64 {
-        let (start_ms, end_ms) = (self.shell.now_ms, self.shell.now_ms + ms);
+        let start_ms = self.shell.now_ms;
+        let end_ms = self.shell.now_ms + ms;
         loop {
             self.carry_out();
             if is_over(self) {
@@ -164,7 +165,8 @@ impl World {
 
     /// Returns the times of the heartbeats in the next `ms`, counted from now.
     fn heartbeats_in(&mut self, ms: u64) -> Vec<u64> {
-        let (start_ms, before) = (self.shell.now_ms, self.heartbeats.len());
+        let start_ms = self.shell.now_ms;
+        let before = self.heartbeats.len();
         self.pass(ms);
         self.heartbeats[before..].iter().map(|at_ms| at_ms - start_ms).collect()
     }
@@ -467,7 +469,8 @@ fn a_client_that_every_node_sends_away_backs_off() {
     let mut world = World::new();
     let end_ms = world.shell.now_ms + 60_000;
     while world.shell.now_ms < end_ms {
-        let (old, others) = (world.shell.client.session_id(), [["b"], ["a"]][world.attempts.len() % 2]);
+        let old = world.shell.client.session_id();
+        let others = [["b"], ["a"]][world.attempts.len() % 2];
         let alternatives = alternatives(&others).into();
         world
             .shell

@@ -27,10 +27,12 @@ impl Room {
 
     /// Returns the answers to a frame, for its stream.
     pub(crate) fn answer(&mut self, frame: Up, now_ms: u64) -> Vec<Down> {
-        let (head, last_post_no) = (Seq(self.log.len() as u64), PostNo(self.posts));
+        let head = Seq(self.log.len() as u64);
+        let last_post_no = PostNo(self.posts);
         match frame {
             Up::Control(ControlUp::Request(request)) => {
-                let (code, body) = (ErrorCode::Unsupported, Vec::new().into());
+                let code = ErrorCode::Unsupported;
+                let body = Vec::new().into();
                 vec![(Response { id: request.id, code, retry_after_ms: 0, body }.to_frame(), false)]
             }
             Up::Conversation(ConversationUp::Open(open)) => {
@@ -38,10 +40,14 @@ impl Room {
             }
             Up::Conversation(ConversationUp::Confirm(_)) => vec![(Confirmed { head, last_post_no }.to_frame(), false)],
             Up::Conversation(ConversationUp::Post(post)) => {
-                let (post_no, body, extensions, writer) = (post.post_no, post.body, post.extensions, WriterId([1; 16]));
+                let post_no = post.post_no;
+                let body = post.body;
+                let extensions = post.extensions;
+                let writer = WriterId([1; 16]);
                 if post_no > last_post_no {
                     self.posts = post_no.0;
-                    let (author, device) = (AccountId(1), DeviceId(1));
+                    let author = AccountId(1);
+                    let device = DeviceId(1);
                     self.log.push(Event {
                         author,
                         device,

@@ -26,7 +26,8 @@ fn device(mut log: Vec<Event>, floor: usize, read: u64) -> World {
     let reply = log.iter().find(|one| one.seq.0 > read && one.extensions.thread().is_some());
     let mentions =
         reply.map_or(Vec::new(), |one| vec![UnreadMention { seq: one.seq, thread: Seq(1), author: BOB }]).into();
-    let (head, held) = (Seq(log.len() as u64), log.split_off(floor));
+    let head = Seq(log.len() as u64);
+    let held = log.split_off(floor);
     let mut world = World::new(log, floor);
     for one in held {
         world.say(one);
@@ -93,7 +94,8 @@ proptest! {
         let all = shown(&mut world);
         for (index, rows) in screens {
             let top = index.index(all.len());
-            let (first, last) = (all[top], all[(top + rows).min(all.len() - 1)]);
+            let first = all[top];
+            let last = all[(top + rows).min(all.len() - 1)];
             let follows = expected.first().is_none_or(|next| first <= *next);
             expected.retain(|seq| !follows || *seq > last);
             prop_assert_eq!(see(&mut world, None, first, last), Answer::Seen(follows, None));
@@ -135,7 +137,8 @@ fn a_burst_does_not_push_unseen_messages_out_of_a_full_timeline() {
 
 #[test]
 fn a_long_thread_opens_at_its_unread_reply_and_is_marked_near_its_end() {
-    let (mut log, root) = (messages(200), Some(Seq(1)));
+    let mut log = messages(200);
+    let root = Some(Seq(1));
     for reply in &mut log[1..] {
         (reply.refers_to, reply.extensions) = (Seq(1), Extensions::default().with_thread(root));
     }

@@ -105,7 +105,8 @@ fn play(shell: &mut Shell, log: &[Event], step: Step) {
                 shell.command(limit.into(), Command::FetchOlder(ROOM, held.floor.next(), limit));
             }
             for limit in [limit, limit + 1] {
-                let (first, last) = (Seq(held.floor.0 + 1 - u64::from(limit)), held.floor);
+                let first = Seq(held.floor.0 + 1 - u64::from(limit));
+                let last = held.floor;
                 events(first, last).for_each(|one| shell.down(StreamType::Fetch, one));
                 shell.down(StreamType::Fetch, &Page { conversation: ROOM, first, last, head: held.head });
             }

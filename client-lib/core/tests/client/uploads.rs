@@ -78,7 +78,8 @@ impl World {
         }
         let Disk { outbox, last_number, last_local, .. } = &self.disk;
         let outbox = outbox.values().map(|item| OutboxRow { conversation: ROOM, item: item.clone(), refused: None });
-        let (outbox, numbers) = (outbox.collect(), vec![(ROOM, WRITER, *last_number)]);
+        let outbox = outbox.collect();
+        let numbers = vec![(ROOM, WRITER, *last_number)];
         self.shell = Shell::with(&["a"], Loaded { outbox, numbers, last_local: *last_local, ..Loaded::default() });
         let needed = self.shell.client.sealed_files();
         assert!(needed.is_subset(&self.disk.sealed));
@@ -125,7 +126,8 @@ impl World {
             return;
         }
         let index = usize::try_from(self.below(self.requests.len() as u64)).unwrap();
-        let ((id, request), percent) = (self.requests.remove(index), if is_cut { self.below(101) } else { 100 });
+        let (id, request) = self.requests.remove(index);
+        let percent = if is_cut { self.below(101) } else { 100 };
         let answer = self.server.take(&request, percent);
         self.shell
             .handle(Event::Transferred { id, result: if is_cut { Err(TransferFailure::Network) } else { Ok(answer) } });
@@ -133,7 +135,9 @@ impl World {
 
     fn answer_posts(&mut self) {
         for post in self.shell.take_posts() {
-            let (post_no, tag, loses) = (post.post_no, post.extensions.tag().unwrap(), self.below(4) == 0);
+            let post_no = post.post_no;
+            let tag = post.extensions.tag().unwrap();
+            let loses = self.below(4) == 0;
             let server = &mut self.server;
             if post_no.0 > server.outcomes.len() as u64 {
                 let files = post.extensions.files().unwrap();
@@ -185,7 +189,8 @@ impl World {
                     assert!(self.requests.len() <= 3);
                 }
                 Action::AbortTransfer(id) => {
-                    let (index, percent) = (self.requests.iter().position(|(one, _)| *one == id), self.below(101));
+                    let index = self.requests.iter().position(|(one, _)| *one == id);
+                    let percent = self.below(101);
                     self.server.take(&self.requests.remove(index.unwrap()).1, percent);
                 }
                 Action::File(action) => {
@@ -207,8 +212,10 @@ fn every_post_arrives_once_despite_cuts_and_crashes() {
     let mut lost = 0;
     for seed in 0..300 {
         println!("seed {seed}");
-        let (random, shell) = (ChaCha8Rng::seed_from_u64(seed), Shell::new(&["a"]));
-        let (disk, server) = (Disk::default(), Server::default());
+        let random = ChaCha8Rng::seed_from_u64(seed);
+        let shell = Shell::new(&["a"]);
+        let disk = Disk::default();
+        let server = Server::default();
         let mut world = World { random, shell, disk, server, requests: Vec::new(), delivered: 0 };
         world.restart();
         for number in 0..8 {

@@ -21,7 +21,8 @@ fn a_creation_fails_if_the_server_names_another_conversation() {
     {
         let mut shell = World::new(Vec::new(), 0).shell;
         shell.command(1, Command::Request(method, body.into()));
-        let (kind, members) = (ConversationKind::Group, Vec::new().into());
+        let kind = ConversationKind::Group;
+        let members = Vec::new().into();
         let info =
             ConversationInfo { conversation: ROOM, kind, title: String::new(), head: Seq(0), member_count: 2, members };
         respond(&mut shell, method, info.encode_body());

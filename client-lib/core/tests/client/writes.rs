@@ -45,7 +45,9 @@ fn rove_6_3_7_a_post_leaves_the_store_in_the_step_that_adds_its_event() {
     });
     let post = post.unwrap();
     // The event arrives before `Posted`.
-    let (author, device, writer) = (AccountId(1), DeviceId(1), WriterId([1; 16]));
+    let author = AccountId(1);
+    let device = DeviceId(1);
+    let writer = WriterId([1; 16]);
     let own = LogEvent { author, device, writer, post_no: post.post_no, extensions: post.extensions, ..event(1, 5) };
     shell.down(StreamType::Conversation, &own);
     let written = shell.writes[0].clone();

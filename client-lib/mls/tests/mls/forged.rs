@@ -8,7 +8,8 @@ use super::device::{claim, signer};
 pub(crate) const NOT_AFTER: u64 = 4_102_444_800;
 
 pub(crate) fn credential(of: &Signer) -> Vec<u8> {
-    let (identity, leaf) = (SigningKey::from_bytes(&of.identity.0), SigningKey::from_bytes(&of.leaf.0));
+    let identity = SigningKey::from_bytes(&of.identity.0);
+    let leaf = SigningKey::from_bytes(&of.leaf.0);
     let names = [of.account.0.to_be_bytes(), of.device.0.to_be_bytes()].concat();
     let signature = identity.sign(&[&b"rove/1 leaf"[..], &names, leaf.verifying_key().as_bytes()].concat());
     [&names[..], identity.verifying_key().as_bytes(), &signature.to_bytes()].concat()

@@ -118,8 +118,10 @@ fn a_welcome_replaces_a_group_with_the_same_id() {
 
 #[test]
 fn an_earlier_leaf_joins_and_reads_but_does_not_send() {
-    let (mut alice, mut bob) = (Device::new(10), Device::new(20));
-    let (old_package, old_key) = (bob.package(), bob.key());
+    let mut alice = Device::new(10);
+    let mut bob = Device::new(20);
+    let old_package = bob.package();
+    let old_key = bob.key();
     bob.me.leaf = Secret([9; 32]);
     let restart = alice.restart(0, &[old_package]);
     alice.merge();
@@ -151,7 +153,8 @@ fn a_reader_skips_at_most_the_forward_distance() {
 
 #[test]
 fn more_groups_than_the_cache_holds_stay_apart() {
-    let (mut alice, mut bob) = (Device::new(10), Device::new(20));
+    let mut alice = Device::new(10);
+    let mut bob = Device::new(20);
     let package = [bob.last_resort(1)];
     let ids = (0..40).map(|number| ConversationId([number; 16]));
     for id in ids.clone() {
@@ -170,7 +173,8 @@ fn more_groups_than_the_cache_holds_stay_apart() {
 fn the_primitives_match_published_vectors() {
     let mls = OpenMls::new();
     assert_eq!(mls.derive(&[0x0b; 22], &[]).unwrap().0[..8], 0x8da4_e775_a563_c18f_u64.to_be_bytes());
-    let (key, nonce) = (Secret([0; 32]), [0; 12]);
+    let key = Secret([0; 32]);
+    let nonce = [0; 12];
     let sealed = mls.encrypt(&key, &nonce, &[], &[0; 16]).unwrap();
     assert_eq!(sealed[..16], 0xcea7_403d_4d60_6b6e_074e_c5d3_baf3_9d18_u128.to_be_bytes());
     assert_eq!(sealed[16..], 0xd0d1_c8a7_9999_6bf0_265b_98b5_d48a_b919_u128.to_be_bytes());

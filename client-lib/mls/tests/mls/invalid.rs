@@ -49,7 +49,8 @@ fn decoded(claimed: &Claimed) -> KeyPackage {
 
 impl Rogue {
     fn new() -> Self {
-        let (provider, me) = (MemoryProvider::default(), signer(90));
+        let provider = MemoryProvider::default();
+        let me = signer(90);
         let key = Key(ed25519_dalek::SigningKey::from_bytes(&me.leaf.0));
         let group = MlsGroup::builder()
             .with_group_id(GroupId::from_slice(&[&CHAT.0[..], &[0; 8]].concat()))
@@ -125,7 +126,8 @@ fn invalid_packages_are_skipped_and_block_no_commit() {
         invalid.push(changed(|package| package.init_key.clone_from(&key)));
         invalid.push(changed(|package| package.encryption_key = key));
     }
-    let (mut alice, mut bob) = (Device::new(10), Device::new(20));
+    let mut alice = Device::new(10);
+    let mut bob = Device::new(20);
     invalid.push(bob.package());
     let restart = alice.restart(0, &invalid);
     assert_eq!(restart.added, [DeviceId(20)]);
@@ -152,7 +154,8 @@ fn packages_whose_keys_collide_are_skipped() {
     bob.follow(&alice, &commit);
 
     // A member learns the keys of all nodes from a Welcome.
-    let (provider, key) = (MemoryProvider::default(), Key(ed25519_dalek::SigningKey::from_bytes(&signer(90).leaf.0)));
+    let provider = MemoryProvider::default();
+    let key = Key(ed25519_dalek::SigningKey::from_bytes(&signer(90).leaf.0));
     let suite = Ciphersuite::MLS_128_DHKEMX25519_AES128GCM_SHA256_Ed25519;
     let builder = KeyPackage::builder().key_package_lifetime(Lifetime::init(0, forged::NOT_AFTER));
     let package = builder.build(suite, &provider, &key, credential(&signer(90))).unwrap().into_key_package();
@@ -167,7 +170,8 @@ fn packages_whose_keys_collide_are_skipped() {
     let tree = staged.unwrap().into_group(&provider).unwrap().export_ratchet_tree();
     let parent_key = tree.parents().next().unwrap().tls_serialize_detached().unwrap()[1..33].to_vec();
 
-    let (second, mut carol) = (Package::new(60), Device::new(30));
+    let second = Package::new(60);
+    let mut carol = Device::new(30);
     let mut same_leaf = Package::new(80);
     same_leaf.me.leaf = first.me.leaf;
     same_leaf.credential = forged::credential(&same_leaf.me);
@@ -190,7 +194,8 @@ fn packages_whose_keys_collide_are_skipped() {
 
 #[test]
 fn a_commit_against_the_rules_changes_nothing() {
-    let (mut rogue, mut bob) = (Rogue::new(), Device::new(20));
+    let mut rogue = Rogue::new();
+    let mut bob = Device::new(20);
     let package = decoded(&bob.package());
     let [_, welcome] = rogue.commit(|commit| commit.propose_adds([package]));
     rogue.group.merge_pending_commit(&rogue.provider).unwrap();
@@ -236,7 +241,8 @@ fn a_welcome_with_an_invalid_leaf_changes_nothing() {
 fn a_welcome_must_name_its_author_conversation_and_epoch() {
     let [mut alice, mut bob] = group();
     let restart = alice.restart(5, &[bob.package()]);
-    let (author, welcome) = (alice.me.account, &restart.welcome);
+    let author = alice.me.account;
+    let welcome = &restart.welcome;
     bob.refuses("not the author", |mls, _| mls.join(CHAT, ROGUE, Some(5), welcome));
     bob.refuses("another conversation", |mls, _| mls.join(CHAT, author, Some(4), welcome));
     bob.refuses("another conversation", |mls, _| mls.join(ConversationId([8; 16]), author, None, welcome));
@@ -247,7 +253,9 @@ fn a_welcome_must_name_its_author_conversation_and_epoch() {
 #[test]
 fn a_message_or_commit_of_another_author_or_kind_keeps_its_key() {
     let [mut alice, mut bob] = group();
-    let (message, commit, author) = (alice.seal("text"), alice.commit(&[], &[]).commit, alice.me.account);
+    let message = alice.seal("text");
+    let commit = alice.commit(&[], &[]).commit;
+    let author = alice.me.account;
     bob.reloads = false;
     bob.refuses("not the author", |mls, _| mls.open(CHAT, ROGUE, &message));
     bob.refuses("not the author", |mls, _| mls.follow(CHAT, ROGUE, &commit));
@@ -263,7 +271,8 @@ fn a_message_or_commit_of_another_author_or_kind_keeps_its_key() {
 #[test]
 fn a_failed_commit_keeps_the_waiting_one() {
     let [mut alice, mut bob] = group();
-    let (waiting, own) = (alice.commit(&[], &[]), alice.key());
+    let waiting = alice.commit(&[], &[]);
+    let own = alice.key();
     alice.refuses("", |mls, me| mls.commit(CHAT, me, &[own], &[]));
     alice.merge();
     bob.follow(&alice, &waiting);
@@ -281,11 +290,13 @@ fn mutations(input: &[u8]) -> impl Iterator<Item = Vec<u8>> {
 #[test]
 fn each_mutation_of_real_input_is_refused_without_a_panic() {
     let [mut alice, mut bob] = group();
-    let (mut carol, author) = (Device::new(30), alice.me.account);
+    let mut carol = Device::new(30);
+    let author = alice.me.account;
     let package = carol.package();
     let claims: Vec<_> =
         mutations(&package.package).map(|bytes| claim(&carol.me, bytes)).chain([package.clone()]).collect();
-    let (message, commit) = (alice.seal("text"), alice.commit(&[], &claims));
+    let message = alice.seal("text");
+    let commit = alice.commit(&[], &claims);
     assert_eq!(commit.added, [DeviceId(30)]);
     for mutated in mutations(&message) {
         bob.refuses("", |mls, _| mls.open(CHAT, author, &mutated));

@@ -6,14 +6,16 @@ use crate::device::{CHAT, Device, claim, group};
 
 #[test]
 fn a_stolen_disk_opens_nothing_that_was_read_or_skipped() {
-    let (mut alice, mut bob) = (Device::new(10), Device::new(20));
+    let mut alice = Device::new(10);
+    let mut bob = Device::new(20);
     let restart = alice.restart(0, &[bob.package()]);
     alice.merge();
     bob.join(&alice, Some(0), &restart);
     let [skipped, read, unread] = ["skipped", "read", "unread"].map(|text| alice.seal(text));
     bob.open(&alice, &read).unwrap();
 
-    let (mut thief, author) = (bob.copy(), alice.me.account);
+    let mut thief = bob.copy();
+    let author = alice.me.account;
     thief.refuses("", |mls, _| mls.open(CHAT, author, &skipped));
     thief.refuses("", |mls, _| mls.open(CHAT, author, &read));
     thief.refuses("key package", |mls, _| mls.join(CHAT, author, Some(0), &restart.welcome));
@@ -27,8 +29,10 @@ fn a_stolen_disk_opens_nothing_that_was_read_or_skipped() {
 
 #[test]
 fn the_last_resort_key_opens_a_welcome_until_its_batch_is_forgotten() {
-    let (mut alice, mut bob) = (Device::new(10), Device::new(20));
-    let (old, new) = (bob.last_resort(1), bob.last_resort(2));
+    let mut alice = Device::new(10);
+    let mut bob = Device::new(20);
+    let old = bob.last_resort(1);
+    let new = bob.last_resort(2);
     let restart = alice.restart(0, &[old]);
     alice.merge();
     bob.join(&alice, Some(0), &restart);
@@ -47,7 +51,8 @@ fn the_last_resort_key_opens_a_welcome_until_its_batch_is_forgotten() {
 
 #[test]
 fn a_used_one_time_package_leaves_the_others_of_its_batch() {
-    let (mut alice, mut bob) = (Device::new(10), Device::new(20));
+    let mut alice = Device::new(10);
+    let mut bob = Device::new(20);
     let packages = bob.step(|mls, me| mls.make_packages(me, 1, 2)).unwrap();
     for package in packages.one_time {
         let restart = alice.restart(0, &[claim(&bob.me, package)]);
@@ -63,10 +68,13 @@ fn a_removed_leaf_opens_nothing_newer() {
     let removal = alice.commit(&[carol.key()], &[]);
     alice.merge();
     bob.follow(&alice, &removal);
-    let (message, update, author) = (alice.seal("secret"), alice.commit(&[], &[]), alice.me.account);
+    let message = alice.seal("secret");
+    let update = alice.commit(&[], &[]);
+    let author = alice.me.account;
     assert!(bob.open(&alice, &message).is_ok());
 
-    let (mut obedient, mut stubborn) = (carol.copy(), carol);
+    let mut obedient = carol.copy();
+    let mut stubborn = carol;
     obedient.follow(&alice, &removal);
     for removed in [&mut obedient, &mut stubborn] {
         removed.refuses("", |mls, _| mls.open(CHAT, author, &message));

@@ -78,7 +78,8 @@ fn times_of_groups_with_100_accounts() {
         });
         timed("seal", 100, || (0..100).for_each(|_| drop(bob.seal("See you at noon."))));
         timed("load", 1, || bob.copy().devices());
-        let (gone, new) = (senders[5].key(), Device::new(2_000).package());
+        let gone = senders[5].key();
+        let new = Device::new(2_000).package();
         let commit = timed("commit", 1, || bob.commit(&[gone], &[new]));
         timed("merge", 1, || bob.merge());
         timed("follow", 1, || alice.follow(bob, &commit));

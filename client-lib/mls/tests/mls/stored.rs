@@ -18,7 +18,8 @@ fn make() -> Fixture {
     let mut dave = Device::new(40);
     bob.reaches(&mut alice);
     alice.reaches(&mut bob);
-    let (message, commit) = (alice.seal("stored"), alice.commit(&[], &[dave.package()]));
+    let message = alice.seal("stored");
+    let commit = alice.commit(&[], &[dave.package()]);
     carol.restart(1, &[]);
     ([alice, bob, carol, dave].map(|device| device.disk), [message, commit.commit, commit.welcome])
 }

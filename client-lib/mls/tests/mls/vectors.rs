@@ -38,7 +38,8 @@ fn credentials_match_the_vectors() {
     for vector in vectors("credentials") {
         let me = signer(&vector);
         // In a leaf, the signature key precedes the type and the length of the credential.
-        let (key, credential) = (bytes::<32>(&vector["leaf"]), bytes::<112>(&vector["credential"]));
+        let key = bytes::<32>(&vector["leaf"]);
+        let credential = bytes::<112>(&vector["credential"]);
         let expected = [&key[..], &[0, 1, 0x40, 112], &credential].concat();
         let package = Device::with_disk(me, Disk::new()).package().package;
         assert!(package.windows(expected.len()).any(|window| window == expected), "{vector}");
@@ -48,7 +49,8 @@ fn credentials_match_the_vectors() {
 #[test]
 fn group_ids_match_the_vectors() {
     for vector in vectors("group_ids") {
-        let (Device { mut mls, me, .. }, id) = (Device::new(10), ConversationId(bytes(&vector["conversation"])));
+        let Device { mut mls, me, .. } = Device::new(10);
+        let id = ConversationId(bytes(&vector["conversation"]));
         mls.restart(id, &me, vector["previous"].as_u64().unwrap(), &[]).unwrap();
         mls.merge(id).unwrap();
         // The version, the wire format of a private message, and the length of the id.
@@ -75,8 +77,8 @@ fn disk_with_package(vector: &Value) -> Disk {
 fn a_device_joins_by_the_welcome_of_the_vectors_and_opens_the_post() {
     for vector in vectors("welcomes") {
         let Device { mut mls, .. } = Device::with_disk(signer(&vector), disk_with_package(&vector));
-        let (id, author) =
-            (ConversationId(bytes(&vector["conversation"])), AccountId(vector["author"].as_u64().unwrap()));
+        let id = ConversationId(bytes(&vector["conversation"]));
+        let author = AccountId(vector["author"].as_u64().unwrap());
         mls.join(id, author, vector["previous"].as_u64(), &decoded(&vector["welcome"])).unwrap();
         let opened = mls.open(id, author, &decoded(&vector["sealed"])).unwrap();
         assert_eq!(opened, decoded(&vector["plaintext"]));
@@ -92,8 +94,8 @@ fn a_device_joins_by_the_welcome_of_the_vectors_and_opens_the_post() {
 #[test]
 fn a_committer_adds_the_key_package_of_the_vectors() {
     for vector in vectors("welcomes") {
-        let (mut committer, mut added) =
-            (Device::new(10), Device::with_disk(signer(&vector), disk_with_package(&vector)));
+        let mut committer = Device::new(10);
+        let mut added = Device::with_disk(signer(&vector), disk_with_package(&vector));
         let restart = committer.restart(0, &[claim(&added.me, decoded(&vector["key_package"]))]);
         committer.merge();
         added.join(&committer, Some(0), &restart);

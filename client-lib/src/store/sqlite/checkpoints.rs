@@ -151,9 +151,12 @@ impl Checkpoints {
     }
 
     fn clear(&self, page_bytes: u32, all: bool) -> io::Result<()> {
-        let (mut file, size, mut page) = (&self.database, u64::from(page_bytes), vec![0; page_bytes as usize]);
+        let mut file = &self.database;
+        let size = u64::from(page_bytes);
+        let mut page = vec![0; page_bytes as usize];
         let count = file.metadata()?.len() / size;
-        let (numbers, mut has_written) = (if all { (1..=count).collect() } else { self.pages_in_wal(size)? }, false);
+        let numbers = if all { (1..=count).collect() } else { self.pages_in_wal(size)? };
+        let mut has_written = false;
         // The first page has only the schema.
         for number in numbers.into_iter().filter(|number| (2..=count).contains(number) && count < PAGES) {
             let offset = (number - 1) * size;
@@ -171,10 +174,12 @@ impl Checkpoints {
     }
 
     fn pages_in_wal(&self, page_bytes: u64) -> io::Result<BTreeSet<u64>> {
-        let (frame_bytes, mut numbers) = (FRAME_HEADER + page_bytes, BTreeSet::new());
+        let frame_bytes = FRAME_HEADER + page_bytes;
+        let mut numbers = BTreeSet::new();
         let frames = self.wal_bytes().saturating_sub(WAL_HEADER) / frame_bytes;
         if frames > 0 {
-            let (wal, mut number) = (File::open(&self.wal)?, [0; 4]);
+            let wal = File::open(&self.wal)?;
+            let mut number = [0; 4];
             for frame in 0..frames {
                 read_at(&wal, WAL_HEADER + frame * frame_bytes, &mut number)?;
                 numbers.insert(u32::from_be_bytes(number).into());

@@ -27,7 +27,8 @@ fn cipher(secret: &Secret) -> Result<(LessSafeKey, Nonce), Unspecified> {
 }
 
 fn seal(secret: &Secret, name: &[u8], value: &[u8]) -> Result<Vec<u8>, Unspecified> {
-    let ((key, nonce), mut sealed) = (cipher(secret)?, value.to_vec());
+    let (key, nonce) = cipher(secret)?;
+    let mut sealed = value.to_vec();
     key.seal_in_place_append_tag(nonce, Aad::from(name), &mut sealed)?;
     Ok(sealed)
 }
@@ -88,7 +89,8 @@ pub(super) fn within(connection: &Connection, prefix: &[u8]) -> rusqlite::Result
 }
 
 fn unsealed(row: &Row<'_>) -> rusqlite::Result<(Bytes, Bytes)> {
-    let (name, secret): (Bytes, Secret) = (blob(row, 0)?, row.get(2)?);
+    let name: Bytes = blob(row, 0)?;
+    let secret: Secret = row.get(2)?;
     let value = unseal(&secret, &name, row.get(1)?).map_err(damaged)?;
     Ok((name, value))
 }
@@ -157,7 +159,8 @@ mod tests {
     #[test]
     fn the_files_have_only_the_secrets_of_the_present_values() {
         let folder = tempfile::tempdir().unwrap();
-        let ((store, _), mut all) = (open(folder.path()), HashSet::new());
+        let (store, _) = open(folder.path());
+        let mut all = HashSet::new();
         for round in 0..12_usize {
             let row = |number: usize| {
                 let value = (number + round) % 5;
@@ -175,7 +178,8 @@ mod tests {
 
     #[test]
     fn old_secrets_leave_the_wal_of_a_crashed_program_at_the_next_start() {
-        let (folder, crashed) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let folder = tempfile::tempdir().unwrap();
+        let crashed = tempfile::tempdir().unwrap();
         let (store, _) = open(folder.path());
         store.write(&change(&[("a", Some("old"))])).unwrap();
         let old = secrets(&store);

@@ -108,7 +108,8 @@ impl SqliteStore {
             std::fs::create_dir_all(folder).map_err(|error| disk_error(folder.display(), &error))?;
         }
         let (lock, checkpoints, connection) = connect(path)?;
-        let ((mut sidecar, beside), stored) = (Sidecar::open(path)?, numbers(&connection)?);
+        let (mut sidecar, beside) = Sidecar::open(path)?;
+        let stored = numbers(&connection)?;
         let page = if extent == Extent::FirstPage && stored == beside { first_page::load(&connection)? } else { None };
         let mut loaded = page.map_or_else(|| load::load(&connection), Ok)?;
         let (writer, commits) = match (stored, beside) {

@@ -135,7 +135,8 @@ fn index_extensions(connection: &Connection) -> rusqlite::Result<()> {
     let mut statement = connection.prepare("SELECT conversation, seq, event FROM events")?;
     let mut rows = statement.query([])?;
     while let Some(row) = rows.next()? {
-        let (key, seq): (i64, i64) = (row.get(0)?, row.get(1)?);
+        let key: i64 = row.get(0)?;
+        let seq: i64 = row.get(1)?;
         let Ok(event) = Event::decode_body(blob(row, 2)?) else { continue };
         if let Some(at_ms) = event.expires_ms() {
             connection.execute("INSERT OR REPLACE INTO expiring VALUES (?1, ?2, ?3)", [key, seq, int(at_ms)])?;

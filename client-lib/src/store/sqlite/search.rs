@@ -153,7 +153,8 @@ fn search(connection: &Connection, wanted: &Wanted, query: &Query) -> rusqlite::
     while entries.len() < wanted.limit
         && let Some(row) = candidates.next()?
     {
-        let (key, seq) = (row.get(1)?, Seq(uint(row, 2)? & ((1 << SEQ_BITS) - 1)));
+        let key = row.get(1)?;
+        let seq = Seq(uint(row, 2)? & ((1 << SEQ_BITS) - 1));
         if let Some(message) = message(connection, key, seq)?
             && let Some(text) = text_of(&message, &references(connection, key, seq)?)
             && let Some(excerpt) = excerpt(&text, query)

@@ -175,7 +175,8 @@ impl Client {
     async fn keep_time(self: Rc<Self>) {
         let mut woke_ms = None;
         until(|| {
-            let (now_ms, wake_ms) = (self.io.clock_ms.get(), self.core().next_wake_ms().unwrap_or(u64::MAX));
+            let now_ms = self.io.clock_ms.get();
+            let wake_ms = self.core().next_wake_ms().unwrap_or(u64::MAX);
             // At most once in a millisecond, so that a step always ends.
             if wake_ms <= now_ms && woke_ms.replace(now_ms) != Some(now_ms) {
                 self.handle(Event::Woke);
@@ -188,7 +189,8 @@ impl Client {
 
     pub(crate) fn network_event(self: &Rc<Self>, input: &Value) -> Result<()> {
         let id = |name| input.get::<u64>(name).map(|id| id.wrapping_sub(self.base));
-        let (connection, stream) = (|| id("connection").map(ConnectionId), || id("stream").map(StreamId));
+        let connection = || id("connection").map(ConnectionId);
+        let stream = || id("stream").map(StreamId);
         let code = input.field("code").to().map(ErrorCode);
         self.handle(match input.get("type")? {
             "dialing" => Event::Dialing { connection: connection()? },
@@ -228,7 +230,8 @@ impl Client {
         let base = self.base;
         match action {
             Action::Connect { connection, node, carrier, .. } => {
-                let (connection, origin) = (base + connection.0, self.origin.of(&node));
+                let connection = base + connection.0;
+                let origin = self.origin.of(&node);
                 return Some(record! {
                     "type": "connect",
                     "connection": connection,
@@ -241,8 +244,9 @@ impl Client {
                 return Some(record! { "type": "disconnect", "connection": base + connection.0, "code": code.0 });
             }
             Action::Open { connection, stream, priority } => {
-                let (connection, stream, priority) =
-                    (base + connection.0, base + stream.0, priority.max(0).unsigned_abs());
+                let connection = base + connection.0;
+                let stream = base + stream.0;
+                let priority = priority.max(0).unsigned_abs();
                 return Some(
                     record! { "type": "open", "connection": connection, "stream": stream, "priority": priority },
                 );
@@ -278,7 +282,8 @@ impl Client {
             }
             Action::Updated(_) | Action::ListUpdated | Action::PresenceUpdated => self.changed(),
             Action::Knock { id, node, .. } => {
-                let (id, url) = (base + id.0, self.origin.of(&node));
+                let id = base + id.0;
+                let url = self.origin.of(&node);
                 return Some(record! { "type": "knock", "knock": id, "node": node, "origin": url, "waitMs": KNOCK_MS });
             }
             // Each connection and request names its pins.

@@ -57,7 +57,9 @@ impl Client {
 /// Tells the core what all tabs together want. Each tab that comes on screen is reported, because
 /// the core then checks the connection.
 fn merge(client: &Rc<Client>, has_come_on_screen: bool) {
-    let (mut is_foreground, mut is_listening, mut watched) = (false, false, Vec::new());
+    let mut is_foreground = false;
+    let mut is_listening = false;
+    let mut watched = Vec::new();
     for held in client.held.borrow().iter().rev() {
         match &held.kind {
             Kind::Foreground => is_foreground = true,
@@ -82,7 +84,8 @@ fn merge(client: &Rc<Client>, has_come_on_screen: bool) {
 impl Call<'_> {
     /// Waits for the changes of a feed. Also returns its state after them.
     pub(crate) async fn next(&self, handle: u64) -> Result<(Vec<Splice>, FeedState)> {
-        let (client, held) = (self.client, self.feed(handle).await?);
+        let client = self.client;
+        let held = self.feed(handle).await?;
         let next = || match self.find(handle) {
             Some(_) => Some(changes(client, &held)).filter(|changes| !changes.is_empty()).map(Ok),
             None => Some(Err(Failure::closed())),
@@ -119,7 +122,8 @@ impl Call<'_> {
                 Error::InvalidArgument("too many feeds and conversations are open; close some".to_owned()).into()
             );
         }
-        let (loaded, given) = (RefCell::default(), RefCell::default());
+        let loaded = RefCell::default();
+        let given = RefCell::default();
         let held = Rc::new(Handle { tab: self.tab.number, number, kind, loaded, given });
         client.held.borrow_mut().push(held.clone());
         if let Some(id) = held.kind.conversation() {

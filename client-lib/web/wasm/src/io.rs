@@ -112,7 +112,8 @@ impl Io {
     }
 
     fn fill(&self, bytes: &mut [u8]) {
-        let (mut random, mut seed) = (ChaCha12Rng::from_seed(self.seed.get()), [0; 32]);
+        let mut random = ChaCha12Rng::from_seed(self.seed.get());
+        let mut seed = [0; 32];
         // `fill_bytes` would add a second copy of ChaCha to the wasm.
         for chunk in bytes.chunks_mut(8).chain(seed.chunks_mut(8)) {
             chunk.copy_from_slice(&random.next_u64().to_le_bytes()[..chunk.len()]);

@@ -7,7 +7,8 @@ use crate::value::Value;
 /// Converts `Seen` of `web/src/obstacle.ts`.
 pub(crate) fn seen(seen: &Value) -> Outage {
     let text = |name| seen.field(name).to::<&str>();
-    let (at, detail) = (text("at").unwrap_or_default(), text("detail").unwrap_or_default());
+    let at = text("at").unwrap_or_default();
+    let detail = text("detail").unwrap_or_default();
     let mut outage = match (text("cause").unwrap_or_default(), seen.field("status").to::<u16>()) {
         ("nameNotResolved", _) => Outage::name_not_resolved(at, detail),
         ("portClosed", _) => Outage::port_closed(at),

@@ -115,7 +115,9 @@ impl Tabs {
 
     /// Only the calls that replace the client keep their `turn` until they end.
     async fn call(&self, input: &Value, turn: Turn<'_>) -> Result<Value> {
-        let (id, name, args) = (input.get("tab")?, input.get::<&str>("name")?, input.field("args"));
+        let id = input.get("tab")?;
+        let name = input.get::<&str>("name")?;
+        let args = input.field("args");
         let entry = Entry { tabs: self, id };
         let result = if let Some(started) = entry.of_tabs(name, args)? {
             // These two wait for the server, and leave the client as it is until then.
@@ -139,7 +141,8 @@ impl Tabs {
         // A tab that attaches twice keeps its handles.
         if !self.find(id).is_some_and(|tab| has_it(&tab)) {
             self.release(id);
-            let (id, number) = (id.to_owned(), self.io.next_id());
+            let id = id.to_owned();
+            let number = self.io.next_id();
             self.attached.borrow_mut().push(Rc::new(Tab {
                 id,
                 number,
@@ -287,7 +290,8 @@ impl Tabs {
         if is_logged_in && emptying != Emptying::Forbidden && user_id.is_none() {
             return Err(Error::AlreadyLoggedIn.into());
         }
-        let (handover, writer) = (Handover::new(&loaded, checks_pins), WriterId(self.io.random()));
+        let handover = Handover::new(&loaded, checks_pins);
+        let writer = WriterId(self.io.random());
         if let (Some(handover), Secret::NewAccount { .. }) = (handover, &secret) {
             handover.check_emptying(emptying)?;
         }
@@ -332,14 +336,17 @@ impl Tabs {
         client.has_store.set(false);
         let entered = match secret {
             Secret::NewAccount { handle, password } | Secret::Password { handle, password } => {
-                let (handle, password, invitation) = (handle.into(), password.into(), invitation.map(Into::into));
+                let handle = handle.into();
+                let password = password.into();
+                let invitation = invitation.map(Into::into);
                 let name = display_name.map(Into::into);
                 let credentials = Credentials { server, handle, password, device_name, invitation, name };
                 let is_new = matches!(secret, Secret::NewAccount { .. });
                 if is_new { client.api().sign_up(credentials) } else { client.api().log_in(credentials) }
             }
             Secret::IdToken { id_token, handle } => {
-                let (id_token, handle) = (id_token.into(), handle.map(Into::into));
+                let id_token = id_token.into();
+                let handle = handle.map(Into::into);
                 client.api().log_in_with_id_token(IdTokenLogIn { server, id_token, handle, device_name })
             }
             Secret::User { id_token, .. } => {

@@ -138,7 +138,8 @@ impl Host {
 
     /// Runs a function of the store to its end.
     pub(crate) fn run<T: 'static>(&mut self, work: impl AsyncFnOnce(&Io) -> T + 'static) -> T {
-        let (io, slot) = (self.engine.io.clone(), Slot::default());
+        let io = self.engine.io.clone();
+        let slot = Slot::default();
         let result = slot.clone();
         self.engine.io.spawn(async move { _ = result.replace(Some(work(&io).await)) });
         self.step(record! { "type": "woke" });

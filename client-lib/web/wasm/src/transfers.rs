@@ -52,6 +52,7 @@ pub(crate) fn result(input: &Value) -> Result<std::result::Result<TransferAnswer
         let failure = outage::reported(input).map_or(TransferFailure::Network, TransferFailure::Outage);
         return Ok(Err(if input.flag("isFileLost") { TransferFailure::FileLost } else { failure }));
     };
-    let (offset, body) = (input.get("offset")?, input.get("body")?);
+    let offset = input.get("offset")?;
+    let body = input.get("body")?;
     Ok(Ok(TransferAnswer { status, offset, is_complete: input.flag("isComplete"), body }))
 }

@@ -67,7 +67,8 @@ impl End {
 
     /// Sends the packets that are due. Returns the time of the next arrival or time-out.
     fn send(&mut self, link: Link, now: Instant) -> Option<Instant> {
-        let (connection, mut packet) = (self.connection.as_mut()?, Vec::new());
+        let connection = self.connection.as_mut()?;
+        let mut packet = Vec::new();
         connection.handle_timeout(now);
         while connection.poll_transmit(now, 1, &mut packet).is_some() {
             self.cost.packets += 1;
@@ -104,7 +105,8 @@ impl Link {
         tls.alpn_protocols = vec![ALPN.to_vec()];
         let mut config = server_config(tls).unwrap();
         config.transport_config(Arc::new(transport));
-        let (config, now) = (Arc::new(config), Instant::now());
+        let config = Arc::new(config);
+        let now = Instant::now();
         (0..runs).fold(Cost::default(), |cost, run| {
             let mut server = End { cost, ..End::new(Some(config.clone()), 2 * run, now) };
             let mut client = End::new(None, 2 * run + 1, now);
@@ -116,8 +118,12 @@ impl Link {
     }
 
     fn download(self, client: &mut End, server: &mut End, bytes: usize, mut now: Instant) -> Duration {
-        let (id, data) = (StreamId::new(Side::Client, Dir::Bi, 0), vec![0; bytes]);
-        let (mut asked, mut is_accepted, mut written, mut read) = (None, false, 0, 0);
+        let id = StreamId::new(Side::Client, Dir::Bi, 0);
+        let data = vec![0; bytes];
+        let mut asked = None;
+        let mut is_accepted = false;
+        let mut written = 0;
+        let mut read = 0;
         loop {
             client.receive(server, now);
             server.receive(client, now);

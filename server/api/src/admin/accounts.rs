@@ -189,7 +189,8 @@ impl fmt::Display for Accounts {
         let width = self.accounts.iter().map(|account| account.handle.chars().count()).max().unwrap_or(0).max(7);
         write!(f, "{:width$}  {:9}  {:16}  {:16}  NAME", "ACCOUNT", "STATE", "CREATED", "LAST SEEN")?;
         for account in &self.accounts {
-            let (created, seen) = (time(account.created_ms), account.seen());
+            let created = time(account.created_ms);
+            let seen = account.seen();
             write!(f, "\n{:width$}  {:9}  {created:16}  {seen:16}  {}", account.handle, account.state(), account.name)?;
             if let Some(user) = &account.user {
                 write!(f, "{}(user {user})", if account.name.is_empty() { "" } else { " " })?;

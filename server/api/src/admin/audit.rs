@@ -62,7 +62,8 @@ impl fmt::Display for Record {
             return write!(f, "{dropped} records were dropped: the queue of the node was full");
         }
         let actor = [actor, key].into_iter().flatten().cloned().collect::<Vec<_>>().join(" ");
-        let (actor, address) = (if actor.is_empty() { "-" } else { &actor }, address.as_deref().unwrap_or("-"));
+        let actor = if actor.is_empty() { "-" } else { &actor };
+        let address = address.as_deref().unwrap_or("-");
         let status = status.map_or_else(|| "-".to_owned(), |status| status.to_string());
         write!(f, "{actor:20}  {address:15}  {status:6}  {action}")?;
         details.iter().try_for_each(|(name, value)| write!(f, " {}={value:?}", name.escape_debug()))

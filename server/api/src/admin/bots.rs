@@ -153,7 +153,8 @@ async fn new_token(
 }
 
 async fn remove(State(Admin { api, .. }): State<Admin>, Path(handle): Path<String>) -> Result<Json<Deleted>, Response> {
-    let (account, erase_at_ms) = (find(&api, &handle).await?, api.erase_at_ms());
+    let account = find(&api, &handle).await?;
+    let erase_at_ms = api.erase_at_ms();
     accounts::must_have_no_check(&api, account, &handle).await?;
     propose(api.node(), &DirectoryCommand::DeleteAccount { account, owner: None, erase_at_ms }).await?;
     Ok(Json(Deleted { erase_at_ms }))

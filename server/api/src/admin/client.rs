@@ -92,7 +92,8 @@ async fn once(data_dir: &Path, method: Method, path: &str, bytes: Vec<u8>) -> Re
         .map_err(|error| AdminError::Io(error.to_string()))?;
     let exchange = async {
         let response = sender.send_request(request).await.map_err(failed)?;
-        let (status, waits) = (response.status(), response.headers().contains_key(header::RETRY_AFTER));
+        let status = response.status();
+        let waits = response.headers().contains_key(header::RETRY_AFTER);
         let body = Limited::new(response.into_body(), ANSWER).collect().await;
         let body = body.map_err(|error| AdminError::Io(error.to_string()))?.to_bytes();
         Ok((status, waits, body))

@@ -161,10 +161,12 @@ async fn list(
     let limit = page_size(limit).map_err(|error| invalid(&error))?;
     let next = after.filter(|after| !after.is_empty()).map(|after| after.parse::<ConversationId>()).transpose();
     let mut next = next.map_err(|_| invalid(&format!("after: {NO_ID}")))?;
-    let (node, mut rows) = (api.node(), Vec::new());
+    let node = api.node();
+    let mut rows = Vec::new();
     for partition in (next.map_or(1, |id| node.partition_of(id).0)..=node.partitions()).map(PartitionId) {
         node.catch_up(partition).await.map_err(|_| unavailable(&NO_LEADER))?;
-        let (search, room) = (search.clone(), limit - rows.len());
+        let search = search.clone();
+        let room = limit - rows.len();
         let page = read_state(node, move |state| read::groups(state, partition, next, &search, room)).await?;
         rows.extend(page.groups);
         next = page.next;

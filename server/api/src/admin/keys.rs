@@ -174,7 +174,8 @@ async fn create(
         return Err(failure(StatusCode::CONFLICT, format!("{handle} has {KEYS} keys already; revoke one first")));
     }
     let secret = Secret::draw().map_err(|error| ApiError::from(error).into_response())?;
-    let (key, expires_ms) = (secret.digest(), expires_in_s.map(|life_s| api.node().now_ms() + life_s * 1_000));
+    let key = secret.digest();
+    let expires_ms = expires_in_s.map(|life_s| api.node().now_ms() + life_s * 1_000);
     let change = BackendChange::AddKey { key, scopes, name, expires_ms };
     propose(api.node(), &DirectoryCommand::Backend { backend, change }).await?;
     Ok(created(&secret, new_bot))

@@ -47,11 +47,13 @@ pub(super) fn router() -> Router<Admin> {
 }
 
 async fn lag(State(Admin { api, .. }): State<Admin>, Path(handle): Path<String>) -> Result<Json<EventLag>, Response> {
-    let (node, backend) = (api.node(), find(&api, &handle).await?.id);
+    let node = api.node();
+    let backend = find(&api, &handle).await?.id;
     let off = || {
         failure(StatusCode::CONFLICT, format!("{handle} has no webhook for events; see `rove-server admin bot events`"))
     };
-    let (hook, mut all) = (api.hooks().get(backend, HookKind::Events).ok_or_else(off)?, EventLag::default());
+    let hook = api.hooks().get(backend, HookKind::Events).ok_or_else(off)?;
+    let mut all = EventLag::default();
     for partition in (1..=node.partitions()).map(PartitionId) {
         node.catch_up(partition).await.map_err(|error| ApiError::from(error).into_response())?;
         let lag = webhook::lag(node, &hook, partition).await.map_err(|error| ApiError::from(error).into_response())?;

@@ -98,7 +98,8 @@ async fn work(node: &Node, purge: Purge, mode: Mode) -> Result<Purged, Response>
     while let Some(position) = purged.next
         && Instant::now() < until
     {
-        let (partition, after) = (PartitionId(position.partition), position.after);
+        let partition = PartitionId(position.partition);
+        let after = position.after;
         let search = || async move {
             // A replica that lags would miss old messages, for example those of an import.
             if after.is_none() || position == first {
@@ -167,7 +168,8 @@ mod tests {
             body: "hi".into(),
             extensions: Extensions::default(),
         };
-        let (writer, post) = (WriterId([1; 16]), post.encode_body().into());
+        let writer = WriterId([1; 16]);
+        let post = post.encode_body().into();
         let outcome = run(node, ConversationCommand::Post { conversation, actor: ALICE, writer, post }).await;
         let ConversationOutcome::Posted(posted) = outcome else { panic!("{outcome:?}") };
         let event = read::event(node.state(), node.partition_of(conversation), conversation, posted.seq);
@@ -187,7 +189,8 @@ mod tests {
         let version = node.applies().highest;
         node.run(&DirectoryCommand::RaiseApplyVersion { version, members: 0 }).await.unwrap();
         node.apply_version_changes().wait_for(|in_force| *in_force == version).await.unwrap();
-        let (group, title) = (ConversationId::group(ALICE.account, [1; 16]), String::new());
+        let group = ConversationId::group(ALICE.account, [1; 16]);
+        let title = String::new();
         run(&node, ConversationCommand::CreateGroup { actor: ALICE, nonce: [1; 16], title, members: vec![] }).await;
         assert_eq!(expiry_of_post(&node, group, 1).await, None);
 
@@ -197,7 +200,8 @@ mod tests {
         assert!(refusal(&node, Purge { before_ms: u64::MAX, ..purge }).await.contains("in the future"));
         let from = Some(Position { partition: 0, after: None });
         assert!(refusal(&node, Purge { from, ..purge }).await.contains("earlier answer"));
-        let (mut purge, mut found) = (purge, PurgeCount::default());
+        let mut purge = purge;
+        let mut found = PurgeCount::default();
         loop {
             let answer = work(&node, purge, Mode::Erase).await.unwrap();
             found += answer.found;

@@ -25,7 +25,8 @@ impl Status {
     ///
     /// Other warnings do not count. In a rolling upgrade, the versions differ until the end.
     pub fn awaited(&self, nodes: usize) -> Vec<String> {
-        let (ids, mut awaited) = (self.member_ids(), self.outages());
+        let ids = self.member_ids();
+        let mut awaited = self.outages();
         if ids.len() < nodes {
             awaited.push(format!("the cluster has {} of {nodes} nodes", ids.len()));
             let waiting = self.members.iter().flat_map(|members| &members.waiting);

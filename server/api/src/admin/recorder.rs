@@ -60,7 +60,8 @@ pub(super) async fn record(State(audit): State<Arc<Audit>>, request: Request, ne
     let Some(route) = route.filter(|route| !(is_read && PLAIN_READS.contains(&route.as_str()))) else {
         return next.run(request).await;
     };
-    let ((mut head, body), route) = (request.into_parts(), route.as_str());
+    let (mut head, body) = request.into_parts();
+    let route = route.as_str();
     let operator = head.extensions.get::<Operator>();
     let actor = operator.map_or("local", |operator| &operator.name).to_owned();
     let mut trace = audit.trace(AuditKind::Operator, &head).by(Some(actor), operator.map(|it| it.id.clone()));

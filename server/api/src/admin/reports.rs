@@ -102,7 +102,8 @@ impl fmt::Display for Reports {
         }
         for (index, report) in self.reports.iter().enumerate() {
             let Report { report: number, time_ms, account, reporter, reason, comment, messages, closed, .. } = report;
-            let (gap, state) = (if index > 0 { "\n\n" } else { "" }, if *closed { ", closed" } else { "" });
+            let gap = if index > 0 { "\n\n" } else { "" };
+            let state = if *closed { ", closed" } else { "" };
             write!(f, "{gap}{number}  {}  {reporter} reports {account}: {reason}{state}", time(*time_ms))?;
             if !comment.is_empty() {
                 write!(f, "\n  {comment:?}")?;

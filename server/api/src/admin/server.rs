@@ -248,7 +248,8 @@ async fn unless_hanging(State(nodes): State<Arc<Nodes>>, request: extract::Reque
 
 /// Logs what operators change. Bodies are left out, because responses contain codes.
 async fn log_change(request: extract::Request, next: Next) -> Response {
-    let (method, path) = (request.method().clone(), request.uri().path().to_owned());
+    let method = request.method().clone();
+    let path = request.uri().path().to_owned();
     let response = next.run(request).await;
     if !method.is_safe() {
         tracing::info!(path, status = response.status().as_u16(), "request of an operator");

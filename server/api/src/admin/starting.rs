@@ -49,7 +49,8 @@ impl Starting {
         if std::mem::replace(&mut self.is_open, true) {
             return;
         }
-        let (routes, waiting) = (self.routes.clone(), self.waiting.clone());
+        let routes = self.routes.clone();
+        let waiting = self.waiting.clone();
         let router = Router::new().fallback(move |request| answer(routes, waiting, request));
         match start(&self.data_dir, router, self.remote.take(), self.keys.clone()) {
             Ok(server) => self.server = Some(server),

@@ -142,7 +142,9 @@ impl Status {
         map: Option<&MemberMap>,
     ) -> Self {
         let seen = &without_wrong_advice(seen, members.as_ref().map_or(&[], |members| &members.lost));
-        let (mut partitions, notes, disks) = (partitions(seen), nodes.notes(), nodes.disks());
+        let mut partitions = partitions(seen);
+        let notes = nodes.notes();
+        let disks = nodes.disks();
         for partition in &mut partitions {
             partition.add_history(&disks);
         }
@@ -171,12 +173,13 @@ impl Status {
         }
         if nodes.node().is_clock_far() {
             let ahead = nodes.node().stats().clock_ahead_milliseconds.get();
-            let (length, side) = (ahead.unsigned_abs(), if ahead > 0 { "ahead of" } else { "behind" });
+            let length = ahead.unsigned_abs();
+            let side = if ahead > 0 { "ahead of" } else { "behind" };
             warnings.insert(0, format!("this node's clock is {length} ms {side} the others: it cannot lead"));
         }
         warnings.extend(members.iter().flat_map(MembersStatus::warnings));
-        let (nodes_seen, apply_version) =
-            (seen.iter().map(|seen| node(seen, &notes)).collect(), nodes.node().apply_version());
+        let nodes_seen = seen.iter().map(|seen| node(seen, &notes)).collect();
+        let apply_version = nodes.node().apply_version();
         let node = nodes.node().id().0;
         Self {
             node,
@@ -281,7 +284,8 @@ fn one_partition(partition: u16, replicas: &[(u64, ReplicaReport)]) -> Partition
 impl PartitionStatus {
     fn add_history(&mut self, disks: &Disks) {
         for replica in &mut self.replicas {
-            let (node, partition) = (NodeId(replica.node), PartitionId(self.partition));
+            let node = NodeId(replica.node);
+            let partition = PartitionId(self.partition);
             replica.history = disks.holding(node, partition).unwrap_or_default();
             replica.filled_percent = disks.filled_percent(node, partition);
         }
@@ -516,7 +520,9 @@ mod tests {
     use super::*;
 
     fn replica(role: u8, leader: Option<u64>, term: u64, applied: u64) -> ReplicaReport {
-        let (committed, last, durable) = (applied, applied, 0);
+        let committed = applied;
+        let last = applied;
+        let durable = 0;
         let leader = leader.map(NodeId);
         ReplicaReport { partition: PartitionId(1), role, leader, term, last, committed, applied, durable }
     }
@@ -560,8 +566,9 @@ mod tests {
 
     #[test]
     fn a_leader_that_only_learners_remember_is_none() {
-        let (learner, candidate, follower) =
-            (replica(3, Some(1), 3, 9), replica(1, None, 3, 9), replica(0, Some(1), 3, 9));
+        let learner = replica(3, Some(1), 3, 9);
+        let candidate = replica(1, None, 3, 9);
+        let follower = replica(0, Some(1), 3, 9);
         assert_eq!(one_partition(1, &[(3, candidate), (4, learner)]).leader, None);
         assert_eq!(one_partition(1, &[(3, follower), (4, learner)]).leader, Some(1));
     }

@@ -55,7 +55,8 @@ impl Entrance {
             stats.refusals.count_full(full, network, total);
             ErrorCode::Busy
         };
-        let (connection, file) = (edge.places.enter(address), edge.websockets.enter(address));
+        let connection = edge.places.enter(address);
+        let file = edge.websockets.enter(address);
         let places = [
             connection.map_err(|full| busy(full, Limit::QuicConnectionsOfNetwork, Limit::QuicConnections))?,
             file.map_err(|full| busy(full, Limit::WebSocketsOfNetwork, Limit::WebSockets))?,

@@ -106,7 +106,8 @@ struct Shell<'a> {
 
 impl<'a> Stream<'a> {
     async fn open(session: &'a Arc<Session>, opening: &Opening, outgoing: &'a mut Outgoing) -> Result<Self, ErrorCode> {
-        let (query, hub) = (opening.query(), session.edge.hub.clone());
+        let query = opening.query();
+        let hub = session.edge.hub.clone();
         let id = query.conversation;
         // Subscribe before reading the store, so that no event is missed in between.
         let live = hub.open(id);
@@ -237,7 +238,8 @@ impl Host for Shell<'_> {
     }
 
     fn send_recent(&mut self, frames: Vec<(Bytes, Self::Time)>) {
-        let (stats, now) = (self.session.edge.stats(), Instant::now());
+        let stats = self.session.edge.stats();
+        let now = Instant::now();
         stats.events_sent.inc_by(frames.len() as u64);
         for batch in frames.chunk_by(|one, next| one.1 == next.1) {
             let published = Instant::from_std(batch[0].1);
@@ -323,7 +325,8 @@ impl Host for Shell<'_> {
         mentions: usize,
         follows_refused: bool,
     ) -> Result<(), Refusal> {
-        let (edge, account) = (&self.session.edge, self.session.account());
+        let edge = &self.session.edge;
+        let account = self.session.account();
         if follows_refused {
             edge.stats().refusals.unless_free(Limit::Posts, u64::from(RETRY_AFTER_MS))?;
         } else {

@@ -126,7 +126,8 @@ impl Datagrams {
     }
 
     fn heartbeat(&mut self, heartbeat: &Heartbeat, is_quiet: bool, state: ClientState) {
-        let (hub, subscriber) = (&self.session.edge.hub, &self.session.subscriber);
+        let hub = &self.session.edge.hub;
+        let subscriber = &self.session.subscriber;
         // Other heartbeats were sent before the app left the foreground, or only test a path.
         if state == ClientState::Foreground {
             hub.beat(subscriber.account, subscriber.session);
@@ -248,7 +249,8 @@ mod tests {
         let mut updates = Updates::default();
         let datagrams = presence_datagrams(items, &mut updates, limits::DATAGRAM);
         assert!(datagrams.len() > 1 && datagrams.iter().all(|datagram| datagram.len() <= limits::DATAGRAM));
-        let (mut sent, mut version) = (0, 0);
+        let mut sent = 0;
+        let mut version = 0;
         for datagram in datagrams {
             let frames = datagram_frames(datagram).unwrap().into_iter();
             let presence = frames.map(|frame| match DatagramDown::decode(frame).unwrap() {

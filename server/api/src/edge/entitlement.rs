@@ -20,7 +20,8 @@ const FEW: usize = 16;
 
 /// Returns those of `wanted` that show their presence to the session's account now.
 pub(super) async fn shown(session: &Session, wanted: BTreeSet<AccountId>) -> Result<BTreeSet<AccountId>, ErrorCode> {
-    let (account, partitions) = (session.account(), session.node.partitions());
+    let account = session.account();
+    let partitions = session.node.partitions();
     let hub = session.edge.hub.clone();
     let audience = move |other| match hub.privacy(other).presence {
         audience @ (Audience::Conversations | Audience::Contacts) if !hub.are_apart(account, other) => audience,
@@ -196,9 +197,11 @@ mod tests {
     fn popular(conversations: u64) -> MemoryStore {
         let direct = |peer: u64| ConversationCommand::CreateDirect { actor: actor(), peer: AccountId(100 + peer) };
         let mut commands: Vec<_> = (0..conversations).map(direct).collect();
-        let (title, members) = (String::new(), [2, 3].map(|id| (AccountId(id), Role::Member)).to_vec());
+        let title = String::new();
+        let members = [2, 3].map(|id| (AccountId(id), Role::Member)).to_vec();
         commands.push(ConversationCommand::CreateGroup { actor: actor(), nonce: [1; 16], title, members });
-        let (conversation, changes) = (ConversationId::group(ALICE, [1; 16]), vec![(AccountId(3), Role::None)]);
+        let conversation = ConversationId::group(ALICE, [1; 16]);
+        let changes = vec![(AccountId(3), Role::None)];
         commands.push(ConversationCommand::ChangeMembers { actor: actor(), conversation, changes });
         store(&commands)
     }
@@ -223,7 +226,8 @@ mod tests {
         let direct = |actor, peer: u64| ConversationCommand::CreateDirect { actor, peer: AccountId(100 + peer) };
         let mut commands: Vec<_> = (0..300).flat_map(|peer| [direct(actor(), peer), direct(bob, peer)]).collect();
         assert_eq!(check(&store(&commands), ALICE, &[2]), [0u64; 0]);
-        let (title, members) = (String::new(), vec![(bob.account, Role::Member)]);
+        let title = String::new();
+        let members = vec![(bob.account, Role::Member)];
         commands.push(ConversationCommand::CreateGroup { actor: actor(), nonce: [1; 16], title, members });
         assert_eq!(check(&store(&commands), ALICE, &[2, 3]), [2]);
     }

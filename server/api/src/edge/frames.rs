@@ -44,7 +44,8 @@ pub(super) struct Incoming {
 
 impl Incoming {
     pub(super) fn new(stream: RecvStream, limit: usize, passage: Passage, inflow: Arc<Inflow>) -> Self {
-        let (decoder, deadline) = (FrameDecoder::new(limit), FrameDeadline::default());
+        let decoder = FrameDecoder::new(limit);
+        let deadline = FrameDeadline::default();
         Self {
             stream,
             decoder,

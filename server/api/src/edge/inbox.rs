@@ -87,7 +87,8 @@ impl Stream {
     /// Reads and timers run in boxes, so that an idle inbox stays small.
     async fn send_changes(&mut self, outgoing: &mut Outgoing) -> Result<(), ErrorCode> {
         loop {
-            let (hub, subscriber) = (&self.session.edge.hub, &self.session.subscriber);
+            let hub = &self.session.edge.hub;
+            let subscriber = &self.session.subscriber;
             let step = subscriber.poll(&mut self.inbox, hub.published(), hub.now_ms());
             if !matches!(step, Step::Synced(_)) && !self.frames.is_empty() {
                 outgoing.event(std::mem::take(&mut self.frames));
@@ -125,7 +126,8 @@ impl Stream {
     }
 
     async fn read(&mut self, all_located: Vec<Located>) -> Result<(), ErrorCode> {
-        let (session, account) = (&self.session, self.session.account());
+        let session = &self.session;
+        let account = self.session.account();
         let wanted: Vec<_> =
             all_located.into_iter().map(|located| (located, session.subscriber.held(located.1))).collect();
         let blocked = session.edge.hub.blocked_by(account);

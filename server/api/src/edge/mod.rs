@@ -301,7 +301,8 @@ impl Edge {
         let websockets = Places::new(share(config.max_websockets, config.max_websockets / WEBSOCKET_NETWORKS));
         let connections = TaskTracker::new();
         let leaving = config.nodes.as_ref().map(|nodes| nodes.leaving().clone()).unwrap_or_default();
-        let (drain, consents) = (Mutex::new(config.drain), Mutex::new(config.consents));
+        let drain = Mutex::new(config.drain);
+        let consents = Mutex::new(config.consents);
         let shared = Arc::new(Shared {
             sign_ups: Mutex::new(config.sign_ups),
             lifetimes: Mutex::new(config.lifetimes),

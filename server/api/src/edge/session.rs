@@ -149,7 +149,8 @@ pub(super) fn run(edge: Arc<Shared>, begun: Begun) -> impl Future<Output = ()> +
 
 /// Runs the session up to `Welcome`, and returns the future that serves it from then on.
 async fn begin(edge: Arc<Shared>, mut begun: Begun, closer: Closer) -> Option<BoxFuture<'static, ()>> {
-    let (limit, from) = (edge.config.hello_within, begun.connection.remote_address().ip());
+    let limit = edge.config.hello_within;
+    let from = begun.connection.remote_address().ip();
     // An early session has no measured round trip.
     let is_early = begun.handshake.is_some();
     let slow = || (is_early || may_be_slow(&closer.connection)).then_some(from);
@@ -242,7 +243,8 @@ async fn greet(
     let has_default_groups = default_groups::join_at_start(&edge.hub, &edge.node, actor, early).await;
     let subscriber = Arc::new(Subscriber::new(id, account, hello.device, Box::new(closer.clone())));
     debug!(session = %id, %account, device = %hello.device, early, client = hello.client, "session");
-    let (state, minor) = (hello.state, hello.minor);
+    let state = hello.state;
+    let minor = hello.minor;
     let enter = enter(edge.clone(), subscriber.clone(), hello, authenticated);
     let entry = match begun.handshake.take() {
         None => Entry::Registered(enter.await?),
@@ -252,7 +254,8 @@ async fn greet(
                 handshake.completed().await;
                 enter.await
             };
-            let (limit, from) = (edge.config.hello_within, connection.remote_address().ip());
+            let limit = edge.config.hello_within;
+            let from = connection.remote_address().ip();
             Entry::Entering(Box::pin(async move {
                 let entered = overtime::within(limit, from, Box::pin(entered)).await;
                 entered.unwrap_or_else(|| Err(timed_out("the end of the handshake")))
@@ -557,7 +560,8 @@ impl Main {
     /// Records the state of the app and updates presence. In the background a session keeps its
     /// lease until it expires, because users often return soon.
     fn set_state(&mut self, state: ClientState) {
-        let (hub, subscriber) = (&self.session.edge.hub, &self.session.subscriber);
+        let hub = &self.session.edge.hub;
+        let subscriber = &self.session.subscriber;
         self.state = state;
         self.session.writes.set_foreground(state == ClientState::Foreground);
         match state {

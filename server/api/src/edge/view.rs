@@ -31,7 +31,8 @@ pub(super) async fn view_at<T: Send + 'static>(
     read_more: impl Fn(&StateDb, PartitionId, &View) -> Result<T, ReadError> + Clone + Send + 'static,
 ) -> Result<(View, T), ErrorCode> {
     let node = &session.node;
-    let (account, partition) = (session.account(), node.partition_of(id));
+    let account = session.account();
+    let partition = node.partition_of(id);
     let mut lookup = Lookup::new(seen);
     loop {
         let read_more = read_more.clone();
@@ -58,7 +59,8 @@ pub(super) async fn catch_up(session: &Session, partition: PartitionId) -> Resul
 /// Carries out a confirmation. Waits while no leader is reachable, and while its command would
 /// exceed the account's limit of requests.
 pub(super) async fn confirmed(session: Arc<Session>, confirmation: Confirmation) -> Result<(View, PostNo), ErrorCode> {
-    let (node, id) = (&session.node, confirmation.conversation);
+    let node = &session.node;
+    let id = confirmation.conversation;
     if let Some(command) = confirmation.command() {
         while session.edge.hub.limits().call(session.account(), 1, node.now_ms()).is_err()
             || control::run(&session, &command).await != Ok(ConversationOutcome::Done)

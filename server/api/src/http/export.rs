@@ -211,7 +211,8 @@ impl Page {
     }
 
     fn event(&mut self, id: ConversationId, event: &Event, followed: bool) {
-        let (text, files) = (readable::text(event), readable::files(event));
+        let text = readable::text(event);
+        let files = readable::files(event);
         let (members, settings) = fields::changes(event).unwrap_or_default();
         let members = members.iter().take(CHANGED_MEMBERS).map(|one| ExportedMember::new(one.account, Some(one.role)));
         let body = text.is_none() && !event.body.is_empty() && !readable::is_sealed(event);
@@ -312,7 +313,8 @@ async fn about(api: &Api, actor: Actor) -> Result<Page, ApiError> {
     });
     let (account, avatar, (identity, leaves), (usage, targets), status, devices) =
         found.await?.ok_or_else(|| ApiError::new(ErrorCode::NotFound, "the account does not exist any more"))?;
-    let (partition, now_ms) = (api.node().partition_of(privacy_home(actor.account)), api.node().now_ms());
+    let partition = api.node().partition_of(privacy_home(actor.account));
+    let now_ms = api.node().now_ms();
     let node = api.node_for(actor.account);
     let own = node.read(move |state| {
         Ok::<_, ReadError>((

@@ -121,8 +121,10 @@ async fn serve(
                 continue;
             }
         };
-        let (Some(resolver), Ok(permit)) = (accepted, permit) else { break };
-        let (router, connection) = (router.clone(), connection.clone());
+        let Some(resolver) = accepted else { break };
+        let Ok(permit) = permit else { break };
+        let router = router.clone();
+        let connection = connection.clone();
         requests.spawn(async move {
             let _permit = permit;
             let head =

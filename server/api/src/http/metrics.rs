@@ -105,7 +105,8 @@ struct MediaCollector(Media);
 
 impl Collector for MediaCollector {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let (mut out, status) = (Figures(encoder), self.0.status());
+        let mut out = Figures(encoder);
+        let status = self.0.status();
         out.gauge("media_files", "Posted files on the disk of this node", status.files)?;
         out.gauge("media_bytes", "Size of the posted files on this node; each hard link counts", status.bytes)?;
         out.gauge("media_missing_files", "Files that this node should have, but lacks", status.missing)?;

@@ -89,7 +89,8 @@ pub(super) async fn discovery(
         draining: node.draining,
     });
     let certificate_sha256 = api.0.web.certificate.as_ref().and_then(|served| served.hash_for_browsers());
-    let (pins, files) = (known.about().pins.clone(), api.0.files.limits());
+    let pins = known.about().pins.clone();
+    let files = api.0.files.limits();
     let announced = known.announcer.current();
     let text = |pin| rove_server_node::tls::pin_text(rove_core::directory::Digest(pin));
     let spare_pin = announced.as_ref().and_then(|pins| pins.spare).map(text);

@@ -58,7 +58,8 @@ mod tests {
         assert!(SockRef::from(&stream).tcp_thin_linear_timeouts().unwrap());
         // The cork holds the bytes back, as a full window does.
         SockRef::from(&stream).set_tcp_cork(true).unwrap();
-        let (record, mut records) = ([0; UNSENT as usize], 0);
+        let record = [0; UNSENT as usize];
+        let mut records = 0;
         let context = &mut Context::from_waker(Waker::noop());
         while poll_write(&stream, context, &[IoSlice::new(&record)]).map(Result::unwrap).is_ready() {
             records += 1;

@@ -215,7 +215,8 @@ pub(super) async fn notification(
             "a reader token is required; the app gets one when it registers for push notifications",
         )
     })?;
-    let (node, after) = (api.node_for(reader.account), query.after.map(Seq));
+    let node = api.node_for(reader.account);
+    let after = query.after.map(Seq);
     let notified = push.notified(&node, reader.account, conversation, query.push.as_deref(), after).await;
     let notified = notified.map_err(|code| match code {
         ErrorCode::NotFound => ApiError::new(code, "the account is not in this conversation"),

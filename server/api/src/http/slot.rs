@@ -258,8 +258,8 @@ mod tests {
     async fn a_connection_frees_its_slot_while_it_has_streams() {
         let (places, slot) = slot(1, PATIENT);
         let free = || places.enter(IpAddr::from([192, 0, 2, 2])).is_some();
-        let (one, other) =
-            (slot.stream(futures::stream::pending::<()>()), slot.stream(futures::stream::pending::<()>()));
+        let one = slot.stream(futures::stream::pending::<()>());
+        let other = slot.stream(futures::stream::pending::<()>());
         assert!(free());
         drop(one);
         assert!(free(), "the other stream is still open");

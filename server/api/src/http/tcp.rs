@@ -120,8 +120,11 @@ async fn serve_patiently(
                 }
             },
         };
-        let (tls, router, shutdown) = (tls.clone(), router.clone(), shutdown.clone());
-        let (places, proxies) = (places.clone(), proxies.clone());
+        let tls = tls.clone();
+        let router = router.clone();
+        let shutdown = shutdown.clone();
+        let places = places.clone();
+        let proxies = proxies.clone();
         connections.spawn(async move {
             let peer = match proxies.client(&mut stream, peer).await {
                 Ok(peer) => peer,
@@ -308,7 +311,8 @@ mod tests {
     impl Server {
         async fn start(router: Router, patience: Patience) -> Self {
             let dir = tempfile::tempdir().unwrap();
-            let (cert, key) = (dir.path().join("cert.pem"), dir.path().join("key.pem"));
+            let cert = dir.path().join("cert.pem");
+            let key = dir.path().join("key.pem");
             make_development_certificate(&cert, &key, None).unwrap();
             let identity = Identity::load(&cert, &key).unwrap();
             let mut roots = rustls::RootCertStore::empty();
@@ -347,7 +351,8 @@ mod tests {
         let server = Server::start(Router::new().route("/", get(|| async { "here" })), PATIENCE).await;
         let mut before = server.connect().await;
         let dir = tempfile::tempdir().unwrap();
-        let (cert, key) = (dir.path().join("cert.pem"), dir.path().join("key.pem"));
+        let cert = dir.path().join("cert.pem");
+        let key = dir.path().join("key.pem");
         make_development_certificate(&cert, &key, None).unwrap();
         let next = Identity::load(&cert, &key).unwrap();
         let wanted = next.chain()[0].clone();
@@ -403,8 +408,10 @@ mod tests {
 
     #[tokio::test]
     async fn shutdown_answers_pending_requests_and_closes_connections() {
-        let (began, proceed) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
-        let (began_there, proceed_there) = (began.clone(), proceed.clone());
+        let began = Arc::new(Notify::new());
+        let proceed = Arc::new(Notify::new());
+        let began_there = began.clone();
+        let proceed_there = proceed.clone();
         let slow = get(move || async move {
             began_there.notify_one();
             proceed_there.notified().await;

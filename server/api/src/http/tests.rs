@@ -416,7 +416,8 @@ async fn accounts_from_one_address_are_limited() {
 #[tokio::test]
 async fn pages_of_an_export_are_limited_for_each_account() {
     let server = Server::limited(true).await;
-    let (alice, bob) = (server.sign_up("alice").await, server.sign_up("bob").await);
+    let alice = server.sign_up("alice").await;
+    let bob = server.sign_up("bob").await;
     let export = |of: &Answer| call(&Method::GET, "/v1/export").bearer(of.secret("access_token"));
     let mut pages = 0;
     let refused = loop {

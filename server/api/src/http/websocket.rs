@@ -48,7 +48,8 @@ impl Upgrade {
         (status = 503, body = ErrorBody, description = "The node is full, starts or stops; use another node")))]
 pub(super) async fn session(Peer(from): Peer, request: Request) -> Result<Response, ApiError> {
     let request = request.map(|_| ());
-    let (entrance, upgrade) = (request.extensions().get::<Entrance>(), request.extensions().get::<Upgrade>());
+    let entrance = request.extensions().get::<Entrance>();
+    let upgrade = request.extensions().get::<Upgrade>();
     let (Some(entrance), Some(upgrade), Version::HTTP_11) = (entrance, upgrade, request.version()) else {
         return Err(ApiError::invalid("a session needs a WebSocket over HTTP/1.1, or WebTransport"));
     };

@@ -107,8 +107,10 @@ async fn line_with(inbox: &mut Stream, wanted: Option<Standing>) -> InboxLine {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rove_6_11_1_a_stranger_learns_nothing_until_the_request_is_accepted() {
     let world = World::start_asking().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
-    let (mut a, mut b) = (world.session(&alice).await, world.session(&bob).await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    let mut a = world.session(&alice).await;
+    let mut b = world.session(&bob).await;
     let id = a.direct(bob.account).await.conversation;
     let (mut stream, _) = opened(&a, &alice, id).await;
     stream.send(&post(1, "hello?")).await;
@@ -160,8 +162,10 @@ enum Bob {
 /// Lets Alice talk to Bob, and returns all that she is told, without ids and times.
 async fn told_to_alice(what: Bob) -> Vec<String> {
     let world = World::start_asking().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
-    let (mut a, mut b) = (world.session(&alice).await, world.session(&bob).await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    let mut a = world.session(&alice).await;
+    let mut b = world.session(&bob).await;
     let id = a.direct(bob.account).await.conversation;
     answer(&mut b, id, RequestAnswer::Accept).await;
     watch(&mut a, bob.account).await;
@@ -244,8 +248,10 @@ async fn rove_6_11_5_a_block_looks_like_silence() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_block_takes_effect_on_an_open_stream_at_once() {
     let world = World::start_asking().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
-    let (mut a, mut b) = (world.session(&alice).await, world.session(&bob).await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    let mut a = world.session(&alice).await;
+    let mut b = world.session(&bob).await;
     let id = a.direct(bob.account).await.conversation;
     answer(&mut b, id, RequestAnswer::Accept).await;
     let (mut stream, _) = opened(&a, &alice, id).await;
@@ -273,8 +279,12 @@ async fn a_block_takes_effect_on_an_open_stream_at_once() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rove_6_11_7_an_account_chooses_what_it_shows() {
     let world = World::start_asking().await;
-    let (alice, bob, carol) = (world.user("alice").await, world.user("bob").await, world.user("carol").await);
-    let (mut a, mut b, mut c) = (world.session(&alice).await, world.session(&bob).await, world.session(&carol).await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    let carol = world.user("carol").await;
+    let mut a = world.session(&alice).await;
+    let mut b = world.session(&bob).await;
+    let mut c = world.session(&carol).await;
     // Bob is a contact of Alice. Carol only shares a group with her.
     let id = a.direct(bob.account).await.conversation;
     answer(&mut b, id, RequestAnswer::Accept).await;
@@ -306,7 +316,8 @@ async fn rove_6_11_7_an_account_chooses_what_it_shows() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_stream_that_was_opened_during_a_block_continues_after_it() {
     let world = World::start_asking().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let mut b = world.session(&bob).await;
     let id = b.direct(alice.account).await.conversation;
     block(&mut b, alice.account, true).await;
@@ -320,8 +331,10 @@ async fn a_stream_that_was_opened_during_a_block_continues_after_it() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_hidden_message_is_not_in_the_inbox_after_the_block() {
     let world = World::start_asking().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
-    let (mut a, mut b) = (world.session(&alice).await, world.session(&bob).await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    let mut a = world.session(&alice).await;
+    let mut b = world.session(&bob).await;
     let id = a.direct(bob.account).await.conversation;
     block(&mut b, alice.account, true).await;
     let (mut stream, _) = opened(&a, &alice, id).await;
@@ -337,7 +350,9 @@ async fn a_hidden_message_is_not_in_the_inbox_after_the_block() {
 async fn a_block_keeps_an_account_out_of_groups_also_without_requests() {
     let world = World::start_asking().await;
     world.edge.as_ref().unwrap().limits().set(&EdgeConfig { consents: Consents::Open, ..EdgeConfig::default() });
-    let (alice, bob, carol) = (world.user("alice").await, world.user("bob").await, world.user("carol").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    let carol = world.user("carol").await;
     let mut a = world.session(&alice).await;
     block(&mut world.session(&bob).await, alice.account, true).await;
     let group = a.group(&[bob.account, carol.account]).await;

@@ -24,7 +24,8 @@ use crate::support::{Client, Stream, User, World, closed, hello, open, post, soo
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_first_flight_with_hello_open_and_post_is_served() {
     let world = World::start().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let conversation = world.session(&alice).await.direct(bob.account).await.conversation;
     let connection = world.dial().await;
     let mut control = Stream::open(&connection, StreamType::Control).await;
@@ -57,7 +58,8 @@ async fn a_session_has_the_lower_of_both_minor_versions() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_request_is_answered() {
     let world = World::start().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let mut a = world.session(&alice).await;
     let handles = ["BOB", "nobody", "not@handle"].map(|text| HandleRef { handle: text.to_owned() }).to_vec();
     let response = a.ask(Method::FindAccounts, FindAccounts { handles: handles.into() }.encode_body()).await;
@@ -92,7 +94,8 @@ async fn rove_4_6_5_a_request_with_a_handle_of_65_bytes_is_malformed() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rove_3_2_3_requests_in_the_flight_of_hello_are_answered_after_welcome() {
     let world = World::start().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let connection = world.dial().await;
     let mut control = Stream::open(&connection, StreamType::Control).await;
     let body = CreateDirect { peer: bob.account }.encode_body().into();
@@ -132,8 +135,11 @@ async fn change(
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_repeated_request_to_leave_a_group_succeeds() {
     let world = World::start().await;
-    let (alice, bob, carol) = (world.user("alice").await, world.user("bob").await, world.user("carol").await);
-    let (mut a, mut b) = (world.session(&alice).await, world.session(&bob).await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    let carol = world.user("carol").await;
+    let mut a = world.session(&alice).await;
+    let mut b = world.session(&bob).await;
     let group = a.group(&[bob.account, carol.account]).await;
     let left = |account, head| ConversationInfo {
         conversation: group,
@@ -266,7 +272,8 @@ async fn a_stopping_node_asks_sessions_in_turn_with_one_deadline() {
 async fn a_lone_stopping_node_serves_its_sessions_but_accepts_no_others() {
     let drain = Duration::from_secs(10);
     let world = World::start_with(EdgeConfig { drain, ..EdgeConfig::default() }).await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let mut a = world.session(&alice).await;
     world.shutdown.cancel();
     match a.control.control().await {
@@ -302,7 +309,8 @@ async fn a_stream_whose_type_never_comes_ends_the_session() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn silence_before_hello_times_out() {
     let world = World::start().await;
-    let (silent, half) = (world.dial().await, world.dial().await);
+    let silent = world.dial().await;
+    let half = world.dial().await;
     let mut control = Stream::open(&half, StreamType::Control).await;
     control.send.write(Bytes::from_static(&[40, 1])).await.unwrap();
     assert_eq!(closed(&silent).await, ErrorCode::Timeout);

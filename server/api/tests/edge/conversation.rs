@@ -14,7 +14,8 @@ use crate::support::{Stream, World, hello, open, post, soon, tls};
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_people_talk() {
     let world = World::start().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let mut a = world.session(&alice).await;
     let b = world.session(&bob).await;
     assert_eq!((a.welcome.account, a.welcome.node), (alice.account, NodeId(1)));
@@ -72,8 +73,12 @@ async fn two_people_talk() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_removed_member_sees_the_removal_and_nothing_later() {
     let world = World::start().await;
-    let (alice, bob, carol) = (world.user("alice").await, world.user("bob").await, world.user("carol").await);
-    let (mut a, b, c) = (world.session(&alice).await, world.session(&bob).await, world.session(&carol).await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    let carol = world.user("carol").await;
+    let mut a = world.session(&alice).await;
+    let b = world.session(&bob).await;
+    let c = world.session(&carol).await;
     let group = a.group(&[bob.account]).await;
 
     // For an account that was never a member, the conversation does not exist.
@@ -106,8 +111,10 @@ async fn a_removed_member_sees_the_removal_and_nothing_later() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rove_3_4_8_posts_of_a_former_member_are_answered_before_the_close() {
     let world = World::start().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
-    let (mut a, b) = (world.session(&alice).await, world.session(&bob).await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    let mut a = world.session(&alice).await;
+    let b = world.session(&bob).await;
     let group = a.group(&[bob.account]).await;
     a.change(group, bob.account, Role::None).await;
     // The first time the posts use up their numbers, the second time they find the outcome.
@@ -135,7 +142,8 @@ async fn rove_3_4_8_posts_of_a_former_member_are_answered_before_the_close() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn each_violation_on_an_open_stream_closes_the_connection_with_its_code() {
     let world = World::start().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let conversation = world.session(&alice).await.direct(bob.account).await.conversation;
     let critical = [Mark { delivered: Seq(1), read: Seq(1) }.encode_body(), vec![3, 0]].concat();
     for (frame_type, body, code) in [
@@ -158,7 +166,8 @@ async fn each_violation_on_an_open_stream_closes_the_connection_with_its_code() 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unknown_types_that_are_not_critical_keep_the_connection_open() {
     let world = World::start().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let mut client = world.session(&alice).await;
     let mut stream = Stream::open(&client.connection, StreamType(0x7e)).await;
     let stopped = soon("the stream to be stopped", stream.send.stopped()).await;
@@ -176,7 +185,8 @@ async fn unknown_types_that_are_not_critical_keep_the_connection_open() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_client_that_does_not_read_delays_only_itself() {
     let world = World::start().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let mut a = world.session(&alice).await;
     let busy = a.direct(bob.account).await.conversation;
     let quiet = a.group(&[bob.account]).await;
@@ -202,13 +212,15 @@ async fn a_client_that_does_not_read_delays_only_itself() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_flood_of_posts_is_refused_for_a_while_and_others_continue() {
     let world = World::start_with(EdgeConfig::default()).await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let mut a = world.session(&alice).await;
     let b = world.session(&bob).await;
     let conversation = a.direct(bob.account).await.conversation;
     let mut flood = a.open(conversation, 1).await;
     flood.opened().await;
-    let (mut next, mut refused) = (1, None);
+    let mut next = 1;
+    let mut refused = None;
     while refused.is_none() {
         for number in next..next + 16 {
             flood.send(&post(number, "x")).await;
@@ -252,7 +264,8 @@ async fn a_flood_of_posts_is_refused_for_a_while_and_others_continue() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rove_6_2_4_a_log_without_the_clients_events_is_not_opened() {
     let world = World::start().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let mut a = world.session(&alice).await;
     let conversation = a.direct(bob.account).await.conversation;
     let mut stream = Stream::open(&a.connection, StreamType::Conversation).await;
@@ -286,7 +299,8 @@ async fn rove_6_2_4_a_log_without_the_clients_events_is_not_opened() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_excess_stream_is_stopped_and_the_others_continue() {
     let world = World::start().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let mut a = world.session(&alice).await;
     let conversation = a.direct(bob.account).await.conversation;
     let mut open = Vec::new();
@@ -309,7 +323,8 @@ async fn an_excess_stream_is_stopped_and_the_others_continue() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rove_3_8_1_the_stream_of_a_client_that_does_not_read_is_read() {
     let world = World::start().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let mut a = world.session(&alice).await;
     let conversation = a.direct(bob.account).await.conversation;
     let b = world.session(&bob).await;
@@ -332,12 +347,14 @@ async fn rove_3_8_1_an_overloaded_server_answers_busy_and_keeps_reading() {
     let drain = Duration::from_millis(300);
     let world =
         World::start_node(|node| node.queue_commands = 8, EdgeConfig { drain, ..EdgeConfig::default() }, tls()).await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let mut a = world.session(&alice).await;
     let conversation = a.direct(bob.account).await.conversation;
     let mut stream = a.open(conversation, 1).await;
     stream.opened().await;
-    let (mut first, mut busy) = (1, 0);
+    let mut first = 1;
+    let mut busy = 0;
     // Sends many posts at once, from the first unaccepted one, until one gets `Busy`.
     while busy == 0 {
         let posts = first..first + limits::UNANSWERED_POSTS as u64;

@@ -37,7 +37,9 @@ async fn wait_presence(client: &Client, account: AccountId, status: PresenceStat
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn presence_goes_to_those_who_share_a_conversation_and_typing_to_members() {
     let world = World::start().await;
-    let (alice, bob, carol) = (world.user("alice").await, world.user("bob").await, world.user("carol").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    let carol = world.user("carol").await;
     let mut a = world.session(&alice).await;
     let conversation = a.direct(bob.account).await.conversation;
     let accounts: Vec<_> = [bob.account, carol.account].map(|account| AccountRef { account }).to_vec();
@@ -83,7 +85,8 @@ impl Watcher {
     async fn next(&mut self, client: &Client, lost: bool) {
         loop {
             let datagram = soon("a datagram", client.connection.read_datagram()).await.unwrap();
-            let (mut any, mut continues) = (false, true);
+            let mut any = false;
+            let mut continues = true;
             for frame in datagram_frames(datagram).unwrap() {
                 let Some(DatagramDown::Presence(presence)) = DatagramDown::decode(frame).unwrap() else { continue };
                 any = true;
@@ -108,7 +111,9 @@ impl Watcher {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rove_3_6_6_the_presence_of_a_lost_datagram_is_sent_again() {
     let world = World::start().await;
-    let (alice, bob, carol) = (world.user("alice").await, world.user("bob").await, world.user("carol").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    let carol = world.user("carol").await;
     let mut a = world.session(&alice).await;
     a.group(&[bob.account, carol.account]).await;
     let accounts: Vec<_> = [bob.account, carol.account].map(|account| AccountRef { account }).to_vec();
@@ -153,7 +158,8 @@ async fn acknowledged(client: &Client, number: u64) -> Vec<Typing> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rove_3_6_3_no_datagram_has_an_effect_before_hello() {
     let world = World::start().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let mut a = world.session(&alice).await;
     let conversation = a.direct(bob.account).await.conversation;
     let watch = Watch { accounts: vec![AccountRef { account: bob.account }].into() };
@@ -193,9 +199,12 @@ async fn rove_3_6_4_typing_goes_to_the_other_members_of_small_conversations() {
     for number in 0..limits::TYPING_MEMBERS {
         members.push(world.user(&format!("member-{number}")).await.account);
     }
-    let (alice, bob, carol) = (world.user("alice").await, world.user("bob").await, world.user("carol").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    let carol = world.user("carol").await;
     let mut a = world.session(&alice).await;
-    let (b, c) = (world.session(&bob).await, world.session(&carol).await);
+    let b = world.session(&bob).await;
+    let c = world.session(&carol).await;
     let types = |from: &Client, conversation, account| {
         from.connection.send_datagram(Typing { conversation, account, typing: true }.to_frame().into());
     };

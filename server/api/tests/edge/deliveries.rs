@@ -47,8 +47,10 @@ async fn shown(client: &Client, user: &User, id: ConversationId, of: AccountId) 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_delivery_reaches_open_and_later_streams_and_writes_nothing() {
     let world = World::start().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
-    let (mut a, mut b) = (world.session(&alice).await, world.session(&bob).await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    let mut a = world.session(&alice).await;
+    let mut b = world.session(&bob).await;
     let id = a.direct(bob.account).await.conversation;
     let (mut stream, _) = opened(&a, &alice, id).await;
     for number in 1..=2 {
@@ -73,8 +75,12 @@ async fn a_delivery_reaches_open_and_later_streams_and_writes_nothing() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rove_6_7_4_a_delivery_is_hidden_like_every_receipt() {
     let world = World::start_asking().await;
-    let (alice, bob, eve) = (world.user("alice").await, world.user("bob").await, world.user("eve").await);
-    let (mut a, mut b, mut e) = (world.session(&alice).await, world.session(&bob).await, world.session(&eve).await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    let eve = world.user("eve").await;
+    let mut a = world.session(&alice).await;
+    let mut b = world.session(&bob).await;
+    let mut e = world.session(&eve).await;
     let id = a.direct(bob.account).await.conversation;
     let (mut stream, _) = opened(&a, &alice, id).await;
     for number in 1..=4 {

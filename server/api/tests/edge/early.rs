@@ -108,7 +108,8 @@ async fn relay(
     mut pass: watch::Receiver<Forward>,
     flight: Arc<Mutex<Vec<Vec<u8>>>>,
 ) {
-    let (mut from_client, mut from_server) = (vec![0; 65_536], vec![0; 65_536]);
+    let mut from_client = vec![0; 65_536];
+    let mut from_server = vec![0; 65_536];
     let mut client = None;
     let mut held: Vec<Vec<u8>> = Vec::new();
     let mut at = Forward::Gather;
@@ -127,7 +128,8 @@ async fn relay(
                 }
             }
             received = back.recv(&mut from_server) => {
-                let (Ok(length), Some(client)) = (received, client) else { continue };
+                let Ok(length) = received else { continue };
+                let Some(client) = client else { continue };
                 front.send_to(&from_server[..length], client).await.unwrap();
             }
             changed = pass.changed() => {
@@ -217,7 +219,8 @@ fn early_sessions(world: &World) -> u64 {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rove_3_7_4_only_posts_and_reads_are_answered_before_the_handshake_ends() {
     let (world, _, config) = world(Arc::new(SessionStore::new(16))).await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let mut older = session(&world, &config, &alice).await;
     let conversation = older.direct(bob.account).await.conversation;
     let group = ConversationId::group(alice.account, NONCE);
@@ -232,7 +235,9 @@ async fn rove_3_7_4_only_posts_and_reads_are_answered_before_the_handshake_ends(
     let (connection, accepted) = dial_early(&world, &config, relay.address);
     let hello = hello(&alice, ClientState::Foreground);
     let mut control = stream(&connection, frames(StreamType::Control, &[&put(&hello), &put(&create_group())])).await;
-    let (open, first, second) = (open(conversation, 0), post(1, "early"), post(2, "behind the mark"));
+    let open = open(conversation, 0);
+    let first = post(1, "early");
+    let second = post(2, "behind the mark");
     let mark = Mark { delivered: Seq(2), read: Seq(2) };
     let flight = [&put(&open) as &dyn Fn(&mut Vec<u8>), &put(&first), &put(&mark), &put(&second)];
     let mut posts = stream(&connection, frames(StreamType::Conversation, &flight)).await;
@@ -267,7 +272,8 @@ async fn rove_3_7_4_only_posts_and_reads_are_answered_before_the_handshake_ends(
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_replayed_early_flight_has_no_effect() {
     let (world, tls, config) = world(Arc::new(Shared(SessionStore::new(16)))).await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let mut older = session(&world, &config, &alice).await;
     let conversation = older.direct(bob.account).await.conversation;
 
@@ -275,7 +281,8 @@ async fn a_replayed_early_flight_has_no_effect() {
     let (connection, accepted) = dial_early(&world, &config, relay.address);
     let hello = hello(&alice, ClientState::Foreground);
     let mut control = stream(&connection, frames(StreamType::Control, &[&put(&hello)])).await;
-    let (open, first) = (open(conversation, 0), post(1, "early"));
+    let open = open(conversation, 0);
+    let first = post(1, "early");
     let mut posts = stream(&connection, frames(StreamType::Conversation, &[&put(&open), &put(&first)])).await;
     relay.first_flight(&connection, 2).await;
     let ControlDown::Welcome(welcome) = control.control().await else { panic!("no Welcome") };
@@ -364,7 +371,8 @@ async fn a_device_revoked_before_the_handshake_ends_gets_no_session() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_handshake_that_is_not_completed_times_out() {
     let (world, _, config) = world(Arc::new(SessionStore::new(16))).await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let mut older = session(&world, &config, &alice).await;
     let conversation = older.direct(bob.account).await.conversation;
     let relay = Relay::to(world.address).await;
@@ -387,7 +395,8 @@ async fn a_handshake_that_is_not_completed_times_out() {
 // One thread, so that the stream is opened before the handshake continues.
 #[tokio::test]
 async fn rejected_early_data_can_be_sent_again_on_the_same_connection() {
-    let (sessions, forgetful) = (Arc::new(SessionStore::new(16)), Arc::new(SessionStore::new(16)));
+    let sessions = Arc::new(SessionStore::new(16));
+    let forgetful = Arc::new(SessionStore::new(16));
     let (world, mut tls, config) = world(sessions.clone()).await;
     let alice = world.user("alice").await;
     let _older = session(&world, &config, &alice).await;

@@ -9,7 +9,8 @@ use crate::support::{Stream, World, post};
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn history_is_replayed_and_fetched_from_any_anchor() {
     let world = World::start().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let mut a = world.session(&alice).await;
     let conversation = a.direct(bob.account).await.conversation;
     let mut stream = a.open(conversation, 1).await;

@@ -41,7 +41,8 @@ impl Uploads for Voters {
 
 async fn start() -> (World, mpsc::Receiver<Question>) {
     let (questions, asked) = mpsc::channel(8);
-    let (uploads, drain) = (Some(Arc::new(Voters(questions)) as _), Duration::from_millis(300));
+    let uploads = Some(Arc::new(Voters(questions)) as _);
+    let drain = Duration::from_millis(300);
     let world = World::start_with(EdgeConfig { uploads, drain, ..EdgeConfig::default() }).await;
     (world, asked)
 }
@@ -68,10 +69,14 @@ async fn refusal(stream: &mut Stream) -> (ErrorCode, bool) {
 #[tokio::test]
 async fn a_post_that_waits_for_its_files_delays_only_its_own_stream() {
     let (world, mut asked) = start().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
-    let (mut a, b) = (world.session(&alice).await, world.session(&bob).await);
-    let (group, direct) = (a.group(&[bob.account]).await, a.direct(bob.account).await.conversation);
-    let (mut hers, mut other) = (a.open(group, 1).await, a.open(direct, 1).await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    let mut a = world.session(&alice).await;
+    let b = world.session(&bob).await;
+    let group = a.group(&[bob.account]).await;
+    let direct = a.direct(bob.account).await.conversation;
+    let mut hers = a.open(group, 1).await;
+    let mut other = a.open(direct, 1).await;
     let mut his = Stream::open(&b.connection, StreamType::Conversation).await;
     his.send(&Open::new(group, Seq(1), Seq(0), WriterId([8; 16]))).await;
     for stream in [&mut hers, &mut other, &mut his] {

@@ -22,7 +22,8 @@ fn fill(stream: &mut Stream) -> u64 {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rove_3_7_1_before_welcome_only_the_control_stream_is_read() {
     let world = World::start().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let conversation = world.session(&alice).await.direct(bob.account).await.conversation;
 
     // The credit is exact, over several streams.

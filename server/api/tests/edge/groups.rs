@@ -14,9 +14,12 @@ use crate::support::{Stream, World, post};
 #[tokio::test]
 async fn an_admin_learns_that_a_stranger_asks_and_lets_him_in() {
     let world = World::start_asking().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
-    let (mut a, mut b) = (world.session(&alice).await, world.session(&bob).await);
-    let (conversation, secret) = (a.group(&[]).await, [7; 16]);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    let mut a = world.session(&alice).await;
+    let mut b = world.session(&bob).await;
+    let conversation = a.group(&[]).await;
+    let secret = [7; 16];
     let link = JoinLink { secret, until_ms: 0, max_uses: 0, used: 0, approval: true };
     let change = ChangeSettings { conversation, changes: vec![Setting::Link.to(&link)].into() };
     done(&mut a, Method::ChangeSettings, change.encode_body()).await;
@@ -38,8 +41,10 @@ async fn an_admin_learns_that_a_stranger_asks_and_lets_him_in() {
 #[tokio::test]
 async fn rove_8_5_1_related_events_come_in_pages_and_only_if_visible() {
     let world = World::start_asking().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
-    let (mut a, mut b) = (world.session(&alice).await, world.session(&bob).await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    let mut a = world.session(&alice).await;
+    let mut b = world.session(&bob).await;
     let conversation = a.group(&[bob.account]).await;
     let mut stream = a.open(conversation, 1).await;
     stream.opened().await;
@@ -51,7 +56,8 @@ async fn rove_8_5_1_related_events_come_in_pages_and_only_if_visible() {
             answer(&mut b, conversation, RequestAnswer::Accept).await;
         }
     }
-    let (mut fetch, mut rules) = (Stream::open(&b.connection, StreamType::Fetch).await, Fetch::new());
+    let mut fetch = Stream::open(&b.connection, StreamType::Fetch).await;
+    let mut rules = Fetch::new();
     for (after, expected, last) in [(0, vec![5, 7], 7), (7, vec![8], 9), (8, vec![], 9), (9, vec![], 0)] {
         let ask = FetchRelated { conversation, first: Seq(2), last: Seq(2), after: Seq(after), limit: 2, seen: Seq(0) };
         rules.sent_related(&ask).unwrap();

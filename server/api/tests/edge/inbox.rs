@@ -15,7 +15,8 @@ use crate::support::{Stream, World, post, soon, tls};
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_inbox_sends_changes_after_its_cursors_with_small_events() {
     let world = World::start().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let mut a = world.session(&alice).await;
     let direct = a.direct(bob.account).await.conversation;
     let group = a.group(&[bob.account]).await;
@@ -62,7 +63,8 @@ const READERS: usize = 4;
 async fn fill_read_pool(world: &World, account: AccountId) -> Vec<std::sync::mpsc::Sender<()>> {
     let mut releases = Vec::new();
     for _ in 0..READERS {
-        let ((release, released), (block, blocked)) = (std::sync::mpsc::channel(), tokio::sync::oneshot::channel());
+        let (release, released) = std::sync::mpsc::channel();
+        let (block, blocked) = tokio::sync::oneshot::channel();
         let node = world.node.clone();
         tokio::spawn(async move { node.read(move |_| (block.send(()), released.recv())).await });
         soon("a thread of the pool", blocked).await.unwrap();
@@ -89,18 +91,22 @@ async fn wait_for_refusal(world: &World, before: u64) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_full_read_queue_delays_an_inbox_also_after_a_reset() {
     let world = World::start_node(|config| config.cores = 1, EdgeConfig::default(), tls()).await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
-    let (mut a, b) = (world.session(&alice).await, world.session(&bob).await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    let mut a = world.session(&alice).await;
+    let b = world.session(&bob).await;
     let group = a.group(&[bob.account]).await;
 
-    let (full, before) = (fill_read_pool(&world, bob.account).await, refusals(&world));
+    let full = fill_read_pool(&world, bob.account).await;
+    let before = refusals(&world);
     let mut inbox = b.inbox().await;
     wait_for_refusal(&world, before).await;
     drop(full);
     assert_eq!(inbox.line().await.conversation, group);
     assert!(matches!(inbox.inbox().await, InboxDown::InboxSynced(_)));
 
-    let (full, before) = (fill_read_pool(&world, bob.account).await, refusals(&world));
+    let full = fill_read_pool(&world, bob.account).await;
+    let before = refusals(&world);
     world.hub.reset(world.node.partition_of(group), 0);
     wait_for_refusal(&world, before).await;
     drop(full);
@@ -113,8 +119,10 @@ async fn a_full_read_queue_delays_an_inbox_also_after_a_reset() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn rove_3_3_3_entries_merge_and_end_at_the_newest_event() {
     let world = World::start().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
-    let (mut a, b) = (world.session(&alice).await, world.session(&bob).await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    let mut a = world.session(&alice).await;
+    let b = world.session(&bob).await;
     let group = a.group(&[bob.account]).await;
     let mut stream = a.open(group, 1).await;
     stream.opened().await;

@@ -36,7 +36,8 @@ async fn call<T: Body>(client: &mut Client, method: Method, body: &impl Body) ->
 /// Sends all parts of a commit without waiting. Returns the codes of their responses, in order.
 async fn commit(client: &mut Client, commit: &Commit) -> Vec<ErrorCode> {
     let bytes = Bytes::from(commit.encode_body());
-    let (size, mut responses) = (u32::try_from(bytes.len()).unwrap(), Vec::new());
+    let size = u32::try_from(bytes.len()).unwrap();
+    let mut responses = Vec::new();
     for (offset, part) in (0..size).step_by(limits::COMMIT_PART).zip(bytes.chunks(limits::COMMIT_PART)) {
         client.requests += 1;
         let body = CommitPart::new(offset, size, bytes.slice_ref(part)).encode_body().into();
@@ -54,8 +55,10 @@ async fn commit(client: &mut Client, commit: &Commit) -> Vec<ErrorCode> {
 async fn the_largest_commit_passes_the_limits_and_reaches_its_device() {
     let world = World::start().await;
     world.hub.set_rate_limits(true);
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
-    let (mut a, mut b) = (world.session(&alice).await, world.session(&bob).await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    let mut a = world.session(&alice).await;
+    let mut b = world.session(&bob).await;
     assert_eq!(code(&mut a, Method::PutKeys, &keys()).await, ErrorCode::None);
     assert_eq!(code(&mut a, Method::CreateGroupWith, &group(bob.account, false)).await, ErrorCode::NoKeys);
     assert_eq!(code(&mut b, Method::PutKeys, &keys()).await, ErrorCode::None);
@@ -77,7 +80,8 @@ async fn the_largest_commit_passes_the_limits_and_reaches_its_device() {
     assert_eq!(commit(&mut a, &largest).await, [ErrorCode::None; 17]);
     assert_eq!(commit(&mut a, &largest).await.pop(), Some(ErrorCode::WrongEpoch));
     let found: FoundWelcome = call(&mut b, Method::FindWelcome, &FindWelcome::new(id)).await;
-    let (sent, mut fetched) = (largest.record.encode_body(), Vec::new());
+    let sent = largest.record.encode_body();
+    let mut fetched = Vec::new();
     while fetched.len() < sent.len() {
         let fetch = FetchCommit::new(id, Seq(0), found.welcome, fetched.len().try_into().unwrap());
         let part: FoundCommit = call(&mut b, Method::FetchCommit, &fetch).await;
@@ -101,7 +105,8 @@ async fn the_largest_commit_passes_the_limits_and_reaches_its_device() {
 #[tokio::test]
 async fn a_claim_takes_nothing_from_an_account_outside_the_conversation() {
     let world = World::start().await;
-    let (users, mut clients) = ([world.user("a").await, world.user("b").await, world.user("c").await], Vec::new());
+    let users = [world.user("a").await, world.user("b").await, world.user("c").await];
+    let mut clients = Vec::new();
     for user in &users {
         let mut client = world.session(user).await;
         assert_eq!(code(&mut client, Method::PutKeys, &keys()).await, ErrorCode::None);

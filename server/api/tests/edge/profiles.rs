@@ -32,8 +32,10 @@ async fn next_status_of(client: &mut Client, account: AccountId) -> Option<Strin
 #[tokio::test]
 async fn rove_6_12_1_the_status_is_hidden_like_the_presence() {
     let world = World::start_asking().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
-    let (mut a, mut b) = (world.session(&alice).await, world.session(&bob).await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    let mut a = world.session(&alice).await;
+    let mut b = world.session(&bob).await;
     let id = a.direct(bob.account).await.conversation;
     watch(&mut a, bob.account).await;
     assert_eq!(status_of(&mut a, bob.account).await, None);
@@ -71,10 +73,13 @@ async fn a_status_that_is_unprintable_or_has_ended_is_not_shown() {
 #[tokio::test]
 async fn a_profile_names_the_present_avatar_and_a_change_is_announced() {
     let world = World::start_asking().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
-    let (mut a, mut b) = (world.session(&alice).await, world.session(&bob).await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
+    let mut a = world.session(&alice).await;
+    let mut b = world.session(&bob).await;
     assert_eq!(status_of(&mut b, bob.account).await, None);
-    let (file, id) = (FileRef { sha256: FileHash([5; 32]), size: 100 }, AvatarId([5; 8]));
+    let file = FileRef { sha256: FileHash([5; 32]), size: 100 };
+    let id = AvatarId([5; 8]);
     for avatar in [Some(file), None] {
         world.node.set_avatar(Actor { account: bob.account, device: bob.device }, avatar).await.unwrap();
         next_status_of(&mut b, bob.account).await;

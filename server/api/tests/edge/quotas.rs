@@ -15,7 +15,8 @@ use super::support::*;
 async fn an_account_over_its_quota_posts_again_with_a_higher_one() {
     let often = Duration::from_millis(10);
     let world = World::start_with(EdgeConfig { report_every: often, drain: often, ..EdgeConfig::default() }).await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let run = async |command| soon("an answer of the directory", world.node.run(&command)).await.unwrap();
     let quota = |quota| DirectoryCommand::SetQuota { account: alice.account, quota };
     assert_eq!(run(quota(Some(3 * limits::BODY as u64))).await, DirectoryOutcome::Done);

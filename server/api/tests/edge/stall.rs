@@ -12,7 +12,8 @@ use crate::support::{World, post, soon};
 
 /// Relays the packets of one client. While `is_mute` is set, it drops those for the server.
 async fn relay(socket: UdpSocket, server: SocketAddr, is_mute: Arc<AtomicBool>) {
-    let (mut packet, mut client) = (vec![0; 65_536], None);
+    let mut packet = vec![0; 65_536];
+    let mut client = None;
     loop {
         let (length, from) = socket.recv_from(&mut packet).await.unwrap();
         let to = if from == server {
@@ -30,13 +31,15 @@ async fn relay(socket: UdpSocket, server: SocketAddr, is_mute: Arc<AtomicBool>) 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_client_that_acknowledges_nothing_gets_a_datagram() {
     let mut world = World::start().await;
-    let (alice, bob) = (world.user("alice").await, world.user("bob").await);
+    let alice = world.user("alice").await;
+    let bob = world.user("bob").await;
     let mut a = world.session(&alice).await;
     let conversation = a.direct(bob.account).await.conversation;
     let mut writing = a.open(conversation, 0).await;
     writing.opened().await;
 
-    let (socket, is_mute) = (UdpSocket::bind("127.0.0.1:0").await.unwrap(), Arc::<AtomicBool>::default());
+    let socket = UdpSocket::bind("127.0.0.1:0").await.unwrap();
+    let is_mute = Arc::<AtomicBool>::default();
     let server = std::mem::replace(&mut world.address, socket.local_addr().unwrap());
     let relay = tokio::spawn(relay(socket, server, is_mute.clone()));
     let b = world.session(&bob).await;

@@ -164,7 +164,8 @@ impl<'a> Cutter<'a> {
             self.chunks.push(Chunk { id: ChunkId::default(), until, bytes: 0 });
         }
         self.extend_run(key, self.open[at].0, layer.is_some());
-        let (key, rows) = (key.get(2..).unwrap_or_default(), &mut self.open[at].1);
+        let key = key.get(2..).unwrap_or_default();
+        let rows = &mut self.open[at].1;
         for part in [key, value] {
             // Cannot fail: a row is smaller than a log entry.
             rows.extend(u32::try_from(part.len()).unwrap_or(u32::MAX).to_be_bytes());
@@ -190,7 +191,8 @@ impl<'a> Cutter<'a> {
         if rows.is_empty() || self.is_refused {
             return;
         }
-        let (chunk, bytes) = (&mut self.chunks[*chunk], rows.len() as u64);
+        let chunk = &mut self.chunks[*chunk];
+        let bytes = rows.len() as u64;
         match (self.emit)(rows) {
             Some(id) => (chunk.id, chunk.bytes) = (id, bytes),
             None => self.is_refused = true,
@@ -227,7 +229,8 @@ impl<'a> Cutter<'a> {
     }
 
     fn record(&mut self, run: &Run) {
-        let (section, limit) = (self.section, self.sizes.runs);
+        let section = self.section;
+        let limit = self.sizes.runs;
         self.runs
             .take_if(|runs| runs[section].push(run).is_none() || runs.iter().map(Runs::bytes).sum::<usize>() > limit);
     }

@@ -66,9 +66,11 @@ pub(super) fn cut_in(
     let newest = MessageId::last(read::partition(store, partition)?.map_or(0, |row| row.last_hi));
     let is_recent = |basis: &&Basis| now_ms.checked_sub(basis.map.read_ms).is_some_and(|age| age < FULL_READ_MS);
     let basis = if previous.chunks.is_empty() { None } else { basis.filter(is_recent) };
-    let (is_full, empty) = (basis.is_none(), Basis::default());
+    let is_full = basis.is_none();
+    let empty = Basis::default();
     let basis = basis.unwrap_or(&empty);
-    let (old, stored) = (&basis.map, previous.chunks.iter().collect::<BTreeSet<_>>());
+    let old = &basis.map;
+    let stored = previous.chunks.iter().collect::<BTreeSet<_>>();
 
     let mut cutter = Cutter::new(sizes, &plan(&previous.layers, newest.0), is_full, emit);
     let keep = |(chunk, is_unchanged): (&Chunk, bool)| {
@@ -78,8 +80,11 @@ pub(super) fn cut_in(
     let kept: Vec<Option<usize>> = old.chunks.iter().zip(basis.unchanged()).map(keep).collect();
 
     for (section, (from, to)) in read::events_first(partition).into_iter().enumerate() {
-        let (mut runs, mut earlier) = (old.runs[section].cursor(), old.runs[section].cursor());
-        let (mut gap, mut has_rows, mut is_written) = (from, is_full, basis.is_written());
+        let mut runs = old.runs[section].cursor();
+        let mut earlier = old.runs[section].cursor();
+        let mut gap = from;
+        let mut has_rows = is_full;
+        let mut is_written = basis.is_written();
         cutter.begin(section);
         loop {
             let next = match runs.advance() {

@@ -60,7 +60,8 @@ impl Basis {
     pub(super) fn unchanged(&self) -> Vec<bool> {
         let mut unchanged = vec![true; self.map.chunks.len()];
         for runs in &self.map.runs {
-            let (mut cursor, mut is_written) = (runs.cursor(), self.is_written());
+            let mut cursor = runs.cursor();
+            let mut is_written = self.is_written();
             while let Some(Run { keys, chunk }) = cursor.advance() {
                 unchanged[*chunk] &= !is_written(&keys.start, &keys.end);
             }

@@ -116,7 +116,8 @@ mod tests {
 
     #[test]
     fn a_new_node_learns_everything_and_changes_nothing() {
-        let (mut old, mut new) = (Memory { data: 7, ..Memory::default() }, Memory { data: 3, ..Memory::default() });
+        let mut old = Memory { data: 7, ..Memory::default() };
+        let mut new = Memory { data: 3, ..Memory::default() };
         write(&mut old, 1, 0, 5);
         let before = old.clone();
         old.merge(&new);

@@ -63,7 +63,8 @@ impl Policy {
 
 /// Corrects the times of clocks that were behind: no backup is older than the one before it.
 fn in_order(times_ms: &[u64]) -> Vec<u64> {
-    let (mut times_ms, mut last_ms) = (times_ms.to_vec(), 0);
+    let mut times_ms = times_ms.to_vec();
+    let mut last_ms = 0;
     for time_ms in &mut times_ms {
         last_ms = last_ms.max(*time_ms);
         *time_ms = last_ms;
@@ -76,7 +77,8 @@ fn in_order(times_ms: &[u64]) -> Vec<u64> {
 fn month_of(day: u64) -> u64 {
     // Years that begin in March end with their leap day. 1 March 1968 is 671 days before 1970.
     let quarters = 4 * (day + 671) + 3;
-    let (year, day_of_year) = (quarters / 1_461, quarters % 1_461 / 4);
+    let year = quarters / 1_461;
+    let day_of_year = quarters % 1_461 / 4;
     12 * year + (5 * day_of_year + 2) / 153
 }
 

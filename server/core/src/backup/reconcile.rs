@@ -57,7 +57,8 @@ pub fn reconcile(
     let mut revoked_in: BTreeMap<DeviceId, u16> = blocked.devices.iter().map(|device| (*device, 0)).collect();
     let mut accounts: BTreeMap<_, _> = blocked.accounts.iter().map(|account| (*account, Known::default())).collect();
     let mut checked_in: BTreeMap<AccountId, u16> = BTreeMap::new();
-    let (mut last_gate, mut lowest_version) = (meta.last_gate, meta.apply_version);
+    let mut last_gate = meta.last_gate;
+    let mut lowest_version = meta.apply_version;
     for partition in (1..=partitions).map(PartitionId) {
         let version = read::partition(state, partition)?.map_or(FIRST, |row| row.apply_version);
         (lowest_version, meta.apply_version) = (lowest_version.min(version), meta.apply_version.max(version));
@@ -66,8 +67,8 @@ pub fn reconcile(
             match gate {
                 Gate::DeviceRevoked(device) => *revoked_in.entry(device).or_default() += 1,
                 Gate::AccountSuspended(account) | Gate::AccountRestored(account) => {
-                    let (known, suspends) =
-                        (accounts.entry(account).or_default(), gate != Gate::AccountRestored(account));
+                    let known = accounts.entry(account).or_default();
+                    let suspends = gate != Gate::AccountRestored(account);
                     known.suspended_in += u16::from(suspends);
                     known.newest = known.newest.max((number, suspends));
                 }

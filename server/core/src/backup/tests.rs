@@ -73,7 +73,9 @@ impl State {
     }
 
     fn group(&mut self, number: u8) -> ConversationId {
-        let (nonce, title, members) = ([number; 16], String::new(), Vec::new());
+        let nonce = [number; 16];
+        let title = String::new();
+        let members = Vec::new();
         match self.apply(ONE, &[ConversationCommand::CreateGroup { actor: ALICE, nonce, title, members }]).pop() {
             Some(Effect::Answer { outcome: ConversationOutcome::Conversation(id), .. }) => id,
             other => panic!("{other:?}"),
@@ -128,7 +130,8 @@ fn name_of(chunk: &[u8]) -> ChunkId {
 }
 
 fn scanned(store: &impl StateRead, descending: bool, limit: usize) -> Rows {
-    let ((from, to), mut rows) = (partition_range(ONE), Rows::new());
+    let (from, to) = partition_range(ONE);
+    let mut rows = Rows::new();
     let mut visit = |key: &[u8], value: &[u8]| {
         rows.push((key[2..].to_vec(), value.to_vec()));
         rows.len() < limit
@@ -174,7 +177,8 @@ fn new_messages_in_all_conversations_change_few_chunks() {
     let (second, later) = cut(&state.store, &layers);
     assert_eq!(rows_in(&second), scanned(&state.store, false, usize::MAX));
     let size = |chunks: &mut dyn Iterator<Item = &Vec<u8>>| chunks.map(Vec::len).sum::<usize>();
-    let (new, all) = (size(&mut second.difference(&first)), size(&mut first.iter()));
+    let new = size(&mut second.difference(&first));
+    let all = size(&mut first.iter());
     assert!(new * 100 < all * 2, "{new} of {all} bytes");
     assert_eq!(cut(&state.store, &later).0, second, "an unchanged state has the same chunks");
 }
@@ -197,7 +201,8 @@ fn cutting_ends_when_the_receiver_refuses_a_chunk() {
 fn a_year_of_hourly_backups_writes_each_event_a_few_times() {
     const HOURS: u64 = 365 * 24;
     const EACH: u64 = 100 << 10;
-    let (mut layers, mut written) = (Vec::<Layer>::new(), 0);
+    let mut layers = Vec::<Layer>::new();
+    let mut written = 0;
     for hour in 1..=HOURS {
         let ends = plan(&layers, hour);
         let begins = [0].into_iter().chain(ends.clone());
@@ -226,12 +231,14 @@ proptest! {
 #[test]
 fn unapplied_entries_give_the_rows_that_the_node_would_get() {
     let mut state = State::raised();
-    let (old, other) = (state.group(1), state.group(2));
+    let old = state.group(1);
+    let other = state.group(2);
     state.say(old, 70);
     state.say(other, 3);
     let reaction = state.post(old, EventKind::Edit, Seq(2));
     state.apply(ONE, &[reaction]);
-    let (flushed, applied) = (state.store.clone(), state.log.len());
+    let flushed = state.store.clone();
+    let applied = state.log.len();
     let deletion = state.post(old, EventKind::Deletion, Seq(2));
     state.apply(ONE, &[deletion]);
     let new = state.group(3);
@@ -253,7 +260,10 @@ fn directory(state: AccountState) -> MemoryDirectory {
     let (handle, handle_key, name, password_hash) = Default::default();
     rows.put_account(&AccountRow { id: ALICE.account, handle, handle_key, name, password_hash, state, created_ms: 0 })
         .unwrap();
-    let (id, account, name, secret) = (ALICE.device, ALICE.account, String::new(), Digest([0; 32]));
+    let id = ALICE.device;
+    let account = ALICE.account;
+    let name = String::new();
+    let secret = Digest([0; 32]);
     rows.put_device(&DeviceRow { id, account, name, secret, created_ms: 0, revoked_ms: None }).unwrap();
     rows
 }
@@ -265,7 +275,8 @@ fn reconciled(rows: &mut MemoryDirectory, blocked: &Blocked, state: &State) -> V
 
 /// Returns a directory in which Alice's device has a leaf, which gate 4 has announced.
 fn directory_with_keys() -> MemoryDirectory {
-    let (mut rows, Actor { account, device }) = (directory(AccountState::Active), ALICE);
+    let mut rows = directory(AccountState::Active);
+    let Actor { account, device } = ALICE;
     rows.put_identity_key(&IdentityKeyRow { account, key: [1; 32], gate: 4 }).unwrap();
     rows.put_leaf(&LeafRow { device, account, key: [2; 32], batch: 1, packages: 1, put_ms: 0 }).unwrap();
     rows.put_key_packages(device, &["last".into(), "once".into()]).unwrap();
@@ -278,7 +289,8 @@ fn leaves_are_announced_again_unless_all_partitions_have_their_gate() {
     for (numbers, wanted) in
         [([4, 4], None), ([4, 3], Some(6)), ([0, 4], Some(6)), ([0, 0], Some(6)), ([9, 9], Some(10))]
     {
-        let (mut state, mut rows) = (State::raised(), directory_with_keys());
+        let mut state = State::raised();
+        let mut rows = directory_with_keys();
         for (partition, number) in [ONE, TWO].into_iter().zip(numbers) {
             state.gate(partition, number, leaves(true));
         }
@@ -292,7 +304,9 @@ fn leaves_are_announced_again_unless_all_partitions_have_their_gate() {
 
 #[test]
 fn a_directory_that_is_older_than_the_partitions_takes_leaves_back() {
-    let (mut state, mut rows, bob) = (State::raised(), directory_with_keys(), AccountId(2));
+    let mut state = State::raised();
+    let mut rows = directory_with_keys();
+    let bob = AccountId(2);
     for partition in [ONE, TWO] {
         state.gate(partition, 4, Gate::Leaves { account: ALICE.account, has_any: true });
         state.gate(partition, 7, Gate::DeviceRevoked(ALICE.device));
@@ -305,7 +319,8 @@ fn a_directory_that_is_older_than_the_partitions_takes_leaves_back() {
 
 #[test]
 fn a_revocation_on_either_side_reaches_the_other() {
-    let (mut state, mut rows) = (State::raised(), directory(AccountState::Active));
+    let mut state = State::raised();
+    let mut rows = directory(AccountState::Active);
     // Only the directory knows device 2, all know device 3, and only one partition knows Alice's.
     let blocked = Blocked { devices: [DeviceId(2), DeviceId(3)].into(), ..Blocked::default() };
     for partition in [ONE, TWO] {
@@ -322,7 +337,8 @@ fn a_revocation_on_either_side_reaches_the_other() {
 fn a_suspension_counts_unless_the_directory_has_ended_it() {
     let suspend = Gate::AccountSuspended(ALICE.account);
     for (number, wanted) in [(4, (6, Gate::AccountRestored(ALICE.account))), (6, (7, suspend))] {
-        let (mut state, mut rows) = (State::raised(), directory(AccountState::Active));
+        let mut state = State::raised();
+        let mut rows = directory(AccountState::Active);
         rows.put_outbox(&OutboxRow { number: 5, gate: Gate::AccountRestored(ALICE.account) }).unwrap();
         state.gate(ONE, number, suspend);
         assert_eq!(reconciled(&mut rows, &Blocked::default(), &state), [wanted]);
@@ -335,7 +351,8 @@ fn all_partitions_demand_a_check_exactly_if_it_has_a_hook() {
     let backend = ALICE.account;
     for (kind, is_on) in [(HookKind::Check, true), (HookKind::Events, false)] {
         for before in [[false, false], [true, false], [true, true]] {
-            let (mut state, mut rows) = (State::raised(), directory(AccountState::Active));
+            let mut state = State::raised();
+            let mut rows = directory(AccountState::Active);
             rows.put_hook(&HookRow { backend, kind, address: Vec::new(), allows_on_failure: false, since_ms: 0 })
                 .unwrap();
             for (partition, is_on) in [ONE, TWO].into_iter().zip(before) {
@@ -365,7 +382,8 @@ fn an_erasure_that_the_partitions_have_missed_is_repeated() {
 
 #[test]
 fn the_highest_apply_version_reaches_all_partitions() {
-    let (mut state, mut rows) = (State::default(), MemoryDirectory::default());
+    let mut state = State::default();
+    let mut rows = MemoryDirectory::default();
     state.gate(TWO, 1, Gate::ApplyVersion(NEWEST));
     assert_eq!(reconciled(&mut rows, &Blocked::default(), &state), [(1, Gate::ApplyVersion(NEWEST))]);
     assert_eq!(rows.meta().unwrap().apply_version, NEWEST);

@@ -52,7 +52,8 @@ impl Written {
         match key {
             [_, _, table] => self.add_table(usize::from(*table)),
             [_, _, table, rest @ ..] => {
-                let (mut stem, length) = ([0; STEM_BYTES + 1], STEM_BYTES.min(rest.len() - 1));
+                let mut stem = [0; STEM_BYTES + 1];
+                let length = STEM_BYTES.min(rest.len() - 1);
                 stem[..length].copy_from_slice(&rest[..length]);
                 stem[STEM_BYTES] = u8::try_from(length).unwrap_or(0);
                 self.add_stem(usize::from(*table), stem, (rest[length], rest[length]));
@@ -114,7 +115,8 @@ impl Written {
         if self.is_all {
             return None;
         }
-        let (first, mut ranges) = (self.partition.0.to_be_bytes(), Vec::new());
+        let first = self.partition.0.to_be_bytes();
+        let mut ranges = Vec::new();
         for (stems, table) in self.tables.iter().zip(0..=u8::MAX) {
             let key = |stem: &[u8], next: &[u8]| [&first[..], &[table], stem, next].concat();
             let Some(stems) = stems else {

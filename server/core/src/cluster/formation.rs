@@ -247,7 +247,8 @@ impl Formation {
 
     pub fn introduction(&self) -> Introduction {
         let Identity { boot, partitions, applies, .. } = self.me;
-        let (address, map) = (self.me.address.clone(), self.record.map.clone());
+        let address = self.me.address.clone();
+        let map = self.record.map.clone();
         Introduction { boot, address, partitions, map, applies, apply_version: self.apply_version }
     }
 
@@ -377,7 +378,8 @@ impl Formation {
 
     fn check(&self, node: NodeId, peer: &Introduction) -> Result<(), FormationError> {
         if peer.partitions != self.me.partitions {
-            let (found, ours) = (peer.partitions, self.me.partitions);
+            let found = peer.partitions;
+            let ours = self.me.partitions;
             return Err(FormationError::OtherPartitions { node, found, ours });
         }
         let cannot = |node| move |why| FormationError::CannotApply { node, why };
@@ -396,7 +398,8 @@ impl Formation {
             return Err(FormationError::OtherFounding { node, of });
         }
         let old = |seen: &&Boot| {
-            let (now, before) = (peer.boot, **seen);
+            let now = peer.boot;
+            let before = **seen;
             now.store == before.store
                 && (before.number > now.number || (before.number == now.number && before.nonce != now.nonce))
         };

@@ -42,7 +42,8 @@ pub struct ShardMap {
 impl ShardMap {
     /// Distributes the shards evenly over `partitions` partitions (at least one).
     pub fn even(partitions: u16) -> Self {
-        let (partitions, shards) = (u32::from(partitions.max(1)), u32::from(SHARDS));
+        let partitions = u32::from(partitions.max(1));
+        let shards = u32::from(SHARDS);
         let first = (0..partitions).map(|number| ShardId(u16::try_from(number * shards / partitions).unwrap_or(0)));
         Self { first: first.collect() }
     }

@@ -122,7 +122,8 @@ impl Runs {
     fn compare_run(&self, remembered: Option<Run>) -> Testimony {
         let Some(remembered) = remembered else { return Testimony::Unknown };
         let Some((present, ended)) = self.0.split_last() else { return Testimony::Unknown };
-        let (known, now) = (remembered.boot, present.boot);
+        let known = remembered.boot;
+        let now = present.boot;
         // If the store differs, the node has been rebuilt with this directory since.
         if known.store != now.store || known == now {
             return Testimony::Unknown;

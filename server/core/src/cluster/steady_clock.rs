@@ -92,7 +92,8 @@ impl SteadyClock {
         }
         let majority = others.nodes / 2 + 1;
         let mut all: Vec<i64> = others.ahead_ms.iter().copied().chain([0]).collect();
-        let (is_starting, outvoted_at) = (!self.known, self.outvoted_at.take());
+        let is_starting = !self.known;
+        let outvoted_at = self.outvoted_at.take();
         if is_starting {
             let waits_for = if clock.saturating_sub(self.began) < WAIT_FOR_ALL { others.nodes } else { AT_LEAST };
             self.known = others.time_ahead_ms.is_some() || all.len() >= waits_for;

@@ -280,7 +280,8 @@ mod tests {
     fn each_kind_of_witness_holds_the_time_of_any_gap() {
         for (gap_ms, witness) in [HOUR, 15 * HOUR, YEAR].into_iter().flat_map(|gap_ms| [0, 1, 2].map(|of| (gap_ms, of)))
         {
-            let (mut gap, mut support) = (after(gap_ms), Support::Clocks);
+            let mut gap = after(gap_ms);
+            let mut support = Support::Clocks;
             match witness {
                 0 => gap.hear_device(AccountId(1), THEN, 0),
                 1 => gap.hear_votes(NodeId(2), (THEN + gap_ms, -1), 0),
@@ -294,7 +295,9 @@ mod tests {
     proptest! {
         #[test]
         fn a_wrong_clock_never_dates_or_erases(steps in prop::collection::vec((-3_i64..=3, 0..3, 0..HOUR), 0..24)) {
-            let (mut gap, mut true_ms, mut at_ms) = (after(0), THEN, 0);
+            let mut gap = after(0);
+            let mut true_ms = THEN;
+            let mut at_ms = 0;
             for (error, action, passed_ms) in steps {
                 (true_ms, at_ms) = (true_ms + passed_ms, at_ms + passed_ms);
                 let clock_ms = true_ms.saturating_add_signed(error.pow(5) * 30 * 86_400_000);

@@ -159,10 +159,13 @@ impl Import {
     /// members.
     pub fn split(mut self, readers: &Readers) -> Vec<Self> {
         let room = MOST_BYTES.saturating_sub(readers.bytes());
-        let (steps, mut bytes, mut parts) = (std::mem::take(&mut self.steps), 0, Vec::new());
+        let steps = std::mem::take(&mut self.steps);
+        let mut bytes = 0;
+        let mut parts = Vec::new();
         for step in steps {
             if bytes + step.bytes() > room.max(STEP_BYTES) || !self.members.is_empty() {
-                let (steps, members) = (std::mem::take(&mut self.steps), std::mem::take(&mut self.members));
+                let steps = std::mem::take(&mut self.steps);
+                let members = std::mem::take(&mut self.members);
                 parts.push(Self { members, steps, ..self.clone() });
                 bytes = 0;
             }

@@ -21,7 +21,8 @@ impl CommitParts {
     /// # Errors
     /// [`ErrorCode::Gap`] if the part does not continue the commit. Each error drops the commit.
     pub fn push(&mut self, actor: Actor, part: &CommitPart) -> Result<Option<ConversationCommand>, ErrorCode> {
-        let (before, size) = (std::mem::take(self), part.size as usize);
+        let before = std::mem::take(self);
+        let size = part.size as usize;
         let mut bytes = match part.offset as usize {
             0 if size > limits::COMMIT => return Err(ErrorCode::BodyTooLarge),
             0 => Vec::new(),

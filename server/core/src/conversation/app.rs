@@ -44,7 +44,8 @@ fn plan(
     {
         return Err(ErrorCode::InvalidArgument);
     }
-    let (mut values, mut made) = (SettingValues { title: row.title.clone(), settings: row.settings() }, Vec::new());
+    let mut values = SettingValues { title: row.title.clone(), settings: row.settings() };
+    let mut made = Vec::new();
     for field in group.settings.iter().map(Field::from) {
         if !SETTINGS.into_iter().chain(Right::ALL.map(Right::setting)).any(|setting| setting.0 == field.id) {
             return Err(ErrorCode::InvalidArgument);

@@ -119,7 +119,8 @@ impl<'t, 'a, S: StateRead> Importer<'t, 'a, S> {
         if !import.is_valid() || import.steps.iter().map(Step::bytes).sum::<usize>() > MOST_BYTES {
             return Ok(failed(ErrorCode::InvalidArgument));
         }
-        let (id, files) = (import.conversation(), import.files().collect::<Vec<_>>());
+        let id = import.conversation();
+        let files = import.files().collect::<Vec<_>>();
         // A message cannot be inserted later, so the steps after it must not be applied without it.
         if !files.is_empty()
             && let Some(code) = Files::new(self.tx).absence(id, &files, check)?
@@ -238,7 +239,9 @@ impl<'t, 'a, S: StateRead> Importer<'t, 'a, S> {
 
     fn add_imported(&mut self, id: ConversationId, import: &Import) -> Result<(), ReadError> {
         let row = self.tx.conversation(id)?;
-        let (end, mut members, mut owners) = (End::of(row), row.member_count, row.owner_count);
+        let end = End::of(row);
+        let mut members = row.member_count;
+        let mut owners = row.owner_count;
         let mut changes = Vec::new();
         for (account, new) in import.members.iter().copied().collect::<BTreeMap<_, _>>() {
             let is_new = self.tx.find_member(id, account)?.is_none();
@@ -263,7 +266,8 @@ impl<'t, 'a, S: StateRead> Importer<'t, 'a, S> {
         if !is_as_imported || row.kind == ConversationKind::Direct {
             return Ok(());
         }
-        let (end, counts) = (End::of(row), (row.member_count.saturating_sub(1), row.owner_count));
+        let end = End::of(row);
+        let counts = (row.member_count.saturating_sub(1), row.owner_count);
         let leave = [RoleChange { account, old: Role::Member, new: Role::None }];
         self.backdated(id, 0, |this| {
             this.membership().commit_changes(account, id, end, &leave, counts, Extensions::default())

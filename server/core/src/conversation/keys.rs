@@ -481,7 +481,8 @@ mod tests {
 
     #[test]
     fn ids_read_back_from_keys() {
-        let (id, account) = (ConversationId([7; 16]), AccountId(300));
+        let id = ConversationId([7; 16]);
+        let account = AccountId(300);
         assert_eq!(account_of_member(&member(PartitionId(1), id, account)), Some(account));
         assert_eq!(conversation_of(&membership(PartitionId(1), account, id)), Some(id));
         assert_eq!(account_of_member(&[1, 2]), None);

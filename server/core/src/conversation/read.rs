@@ -127,8 +127,8 @@ fn member_rows(
 ) -> Result<Vec<(AccountId, MemberRow)>, ReadError> {
     let mut found = Vec::new();
     let mut failed = None;
-    let (from, to) =
-        (keys::member(partition, id, AccountId(after.0.saturating_add(1))), keys::members_end(partition, id));
+    let from = keys::member(partition, id, AccountId(after.0.saturating_add(1)));
+    let to = keys::members_end(partition, id);
     if limit == 0 {
         return Ok(found);
     }
@@ -356,7 +356,8 @@ pub fn events(
     if to.0.saturating_sub(from.0) >= LOOKED_UP_EVENTS || store.is_thin(partition) {
         return scan_events(store, (partition, id), from, to, max_bytes);
     }
-    let (mut found, mut bytes) = (Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut bytes = 0;
     for seq in (from.0..=to.0).map(Seq) {
         let Some(value) = store.get(&keys::event(partition, id, seq))? else {
             // Only a scan tells a hole from the end of the log.
@@ -427,7 +428,8 @@ pub fn seq_at(
         Anchor::Time | Anchor::MessageId => {}
         _ => return Ok(head.next()),
     }
-    let (mut low, mut high) = (1, head.0 + 1);
+    let mut low = 1;
+    let mut high = head.0 + 1;
     while low < high {
         let middle = low + (high - low) / 2;
         if reached(middle)? {

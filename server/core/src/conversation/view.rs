@@ -70,7 +70,8 @@ impl View {
 
     /// Returns the relation of the account to the conversation, unless it is simply a member.
     pub fn standing(&self, account: AccountId) -> Option<LineStanding> {
-        let (row, peer) = (&self.row, self.row.peer_of(account));
+        let row = &self.row;
+        let peer = self.row.peer_of(account);
         let (standing, by) = match self.member.standing {
             MemberStanding::Invited { by, .. } => (Standing::Invited, by),
             MemberStanding::Declined { by, .. } => (Standing::Declined, by),
@@ -94,7 +95,8 @@ impl View {
         account: AccountId,
         after: AccountId,
     ) -> Result<ConversationInfo, ReadError> {
-        let (head, title) = (self.end(), self.row.title_for(&self.member));
+        let head = self.end();
+        let title = self.row.title_for(&self.member);
         let (member_count, members) = if self.member.is_member() {
             (self.row.member_count, read::members(store, partition, id, after, MEMBERS_PAGE)?)
         } else {

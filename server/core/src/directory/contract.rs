@@ -431,7 +431,8 @@ fn accounts_are_listed_by_handle_and_selected_by_text_and_state<S: DirectoryStor
             (3, "zoë", "", AccountState::Active),
             (4, "bob", "Bob, friend of ALICE", AccountState::Active),
         ] {
-            let (handle, name) = (handle.to_owned(), name.to_owned());
+            let handle = handle.to_owned();
+            let name = name.to_owned();
             tx.put_account(&AccountRow { handle, name, state, ..account(id, &format!("key {id}")) }).unwrap();
         }
     });
@@ -599,7 +600,8 @@ fn the_machine_has_the_same_results_as_in_memory<S: DirectoryStore>(store: &mut 
         DirectoryCommand::ChangeMembers { map: founded().leave(NodeId(3)).unwrap() },
         DirectoryCommand::ChangeMembers { map: founded().leave(NodeId(2)).unwrap() },
     ];
-    let (mut effects, mut effects_in_memory) = (Vec::new(), Vec::new());
+    let mut effects = Vec::new();
+    let mut effects_in_memory = Vec::new();
     for (command, index) in script.iter().zip(1..) {
         let data = entry(index, 1_000 * index, command);
         store.transaction(&mut |tx| machine.apply(tx, index, &data, &mut effects)).unwrap();

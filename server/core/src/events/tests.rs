@@ -71,10 +71,8 @@ struct Play {
 impl Play {
     fn new() -> Self {
         let world = World::raised();
-        let (cursor, webhook) = (
-            cursor(&world.store, Start::Oldest).encode(),
-            Webhook::resume(&world.store, PARTITION, READER, 0).unwrap(),
-        );
+        let cursor = cursor(&world.store, Start::Oldest).encode();
+        let webhook = Webhook::resume(&world.store, PARTITION, READER, 0).unwrap();
         Self { world, log: Vec::new(), trimmed: 0, read: 0, received: 0, cursor, webhook, late: None }
     }
 
@@ -332,7 +330,8 @@ fn a_backlog_in_one_partition_does_not_delay_older_events() {
 
 #[test]
 fn a_cursor_tells_a_lagging_replica_from_another_history() {
-    let (mut world, mut old) = (World::raised(), World::raised());
+    let mut world = World::raised();
+    let mut old = World::raised();
     world.run(create(0));
     let at = cursor(&world.store, Start::Now);
     assert_eq!(at.next(&old.store, &[PARTITION], 9), Ok(Ok(Vec::new())));
@@ -341,7 +340,8 @@ fn a_cursor_tells_a_lagging_replica_from_another_history() {
     old.entry(&[create(0), post(0, 0)]);
     assert_eq!(at.next(&old.store, &[PARTITION], 9), Ok(Err(Stale::Diverged)));
 
-    let (bytes, restored) = (at.encode(), Reader { restore: Some(RESTORE), ..READER });
+    let bytes = at.encode();
+    let restored = Reader { restore: Some(RESTORE), ..READER };
     let next = Cursor::decode(&bytes, restored, PARTITION.0).unwrap().next(&world.store, &[], 9);
     assert_eq!(next, Ok(Err(Stale::Gap(Gap::Restored(RESTORE)))));
     for other in [Reader { created_ms: 6, ..READER }, Reader { backend: AccountId(71), ..READER }] {
@@ -356,10 +356,12 @@ fn a_cursor_tells_a_lagging_replica_from_another_history() {
 
 #[test]
 fn a_webhook_hears_once_of_a_restore_after_its_bot_was_created() {
-    let (mut world, restored) = (World::raised(), Reader { restore: Some(RESTORE), ..READER });
+    let mut world = World::raised();
+    let restored = Reader { restore: Some(RESTORE), ..READER };
     let resume = |world: &World, reader| Webhook::resume(&world.store, PARTITION, reader, 0).unwrap();
     assert_eq!(resume(&world, Reader { created_ms: 10, ..restored }).due(&world.store), Ok(Due::Nothing));
-    let (mut webhook, gap) = (resume(&world, restored), Due::Gap(Gap::Restored(RESTORE)));
+    let mut webhook = resume(&world, restored);
+    let gap = Due::Gap(Gap::Restored(RESTORE));
     assert_eq!(webhook.due(&world.store).unwrap(), gap);
     webhook.accepted(&gap);
     world.run(webhook.unstored().unwrap());
@@ -368,7 +370,8 @@ fn a_webhook_hears_once_of_a_restore_after_its_bot_was_created() {
 
 #[test]
 fn calls_shrink_and_slow_down_after_failures_and_then_recover() {
-    let (mut pace, failed) = (Pace::default(), |retry_after_ms| Answer::Failed { retry_after_ms });
+    let mut pace = Pace::default();
+    let failed = |retry_after_ms| Answer::Failed { retry_after_ms };
     assert_eq!(
         [0, 0, 3_000, 0, u64::MAX, 0].map(|ms| pace.answered(failed(ms), 9, 8_000)),
         [250, 500, 3_000, 6_000, 30_000, 30_000]

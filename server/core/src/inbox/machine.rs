@@ -206,7 +206,8 @@ impl Inbox {
         let Some(pass) = &mut self.pass else { return Vec::new() };
         let mut lines = Vec::with_capacity(entries.len());
         for Entry { line, id, block } in entries {
-            let (cursor, published) = (id_of(&self.cursors, line.partition), id_of(&pass.published, line.partition));
+            let cursor = id_of(&self.cursors, line.partition);
+            let published = id_of(&pass.published, line.partition);
             // This node lags behind one that has served the client. The client may have a newer
             // entry, and would not ask for that again.
             if self.lagging.contains(&line.partition) && id <= cursor {

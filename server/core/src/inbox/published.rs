@@ -132,7 +132,8 @@ impl Published {
         mut members_among: impl FnMut(ConversationId, &dyn Accounts) -> Option<Vec<AccountId>>,
     ) {
         let Some(mut journal) = self.journal(partition).filter(|journal| !journal.accounts.is_empty()) else { return };
-        let (accounts, limit) = (&mut journal.accounts, self.limits.changes);
+        let accounts = &mut journal.accounts;
+        let limit = self.limits.changes;
         for (conversation, (id, _)) in &changes.of_members {
             let Some(members) = members_among(*conversation, &*accounts) else { return accounts.clear() };
             for account in members {

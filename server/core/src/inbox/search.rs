@@ -57,7 +57,8 @@ impl Search {
     /// `store` must not be a snapshot: rows must be read after the node has begun to follow the
     /// account.
     pub fn page(&mut self, store: &impl StateRead, published: &Published) -> Result<Vec<Located>, ReadError> {
-        let (mut found, mut budget) = (Vec::new(), published.limits.page);
+        let mut found = Vec::new();
+        let mut budget = published.limits.page;
         while budget > 0
             && let Some((partition, wanted)) = self.partitions.front().copied()
         {

@@ -74,7 +74,8 @@ impl Node {
     fn write(&mut self, command: &ConversationCommand) -> Changes {
         let origin = Origin { node: NodeId(1), ticket: 1 };
         let commands = vec![Envelope { origin, command: command.encode().into() }];
-        let (entry, mut effects) = (Batch { time_ms: 1_700_000_000_000, commands }.encode(), Vec::new());
+        let entry = Batch { time_ms: 1_700_000_000_000, commands }.encode();
+        let mut effects = Vec::new();
         self.machine.apply(&self.state.store, self.machine.applied() + 1, &entry, &mut effects).unwrap();
         self.state.store.write(&self.machine.take_batch()).unwrap();
         Changes::of(&effects)
@@ -105,7 +106,8 @@ impl Node {
     fn groups(&mut self, member: AccountId, count: usize) -> Vec<ConversationId> {
         let create = |_| {
             self.groups += 1;
-            let (nonce, members) = (self.groups.to_be_bytes(), vec![(member, Role::Member)]);
+            let nonce = self.groups.to_be_bytes();
+            let members = vec![(member, Role::Member)];
             self.run(&ConversationCommand::CreateGroup { actor: alice(), nonce, title: "group".to_owned(), members });
             ConversationId::group(ALICE, nonce)
         };
@@ -129,7 +131,8 @@ impl Node {
 
     /// Serves the inbox until it waits. Returns the entries, and whether `InboxSynced` came last.
     fn serve(&mut self, inbox: &mut Inbox) -> (Vec<InboxLine>, bool) {
-        let (mut lines, mut is_synced) = (Vec::new(), false);
+        let mut lines = Vec::new();
+        let mut is_synced = false;
         loop {
             match self.poll(inbox) {
                 Step::Search(mut search) => {
@@ -227,7 +230,8 @@ fn a_change_tells_whether_a_message_has_moved_the_read_position() {
 
 #[test]
 fn only_what_a_quiet_stream_has_told_in_full_waits_long() {
-    let (own, other) = (Actor { account: BOB, device: DeviceId(1) }, AccountId(77));
+    let own = Actor { account: BOB, device: DeviceId(1) };
+    let other = AccountId(77);
     for (change, wait_ms) in [
         (Change::Read(Seq(5)), QUIET_MS),
         (Change::Read(Seq(6)), GATHER_MS),
@@ -296,7 +300,8 @@ fn a_full_dirty_set_lists_partitions() {
 fn refused_reads_are_repeated_after_longer_and_longer_waits() {
     let mut node = Node::new();
     let groups = node.groups(BOB, 2);
-    let (mut inbox, mut waits) = (node.open(MessageId(0)), Vec::new());
+    let mut inbox = node.open(MessageId(0));
+    let mut waits = Vec::new();
     for _ in 0..100 {
         assert!(matches!(node.poll(&mut inbox), Step::Search(_)));
         inbox.refused(node.now_ms);
@@ -344,7 +349,8 @@ fn a_conversation_that_changes_during_each_read_is_still_synced() {
 
 #[test]
 fn a_lagging_node_sends_nothing_that_is_older_than_the_cursor() {
-    let (mut ahead, mut lagging) = (Node::new(), Node::new());
+    let mut ahead = Node::new();
+    let mut lagging = Node::new();
     let group = ahead.groups(BOB, 1)[0];
     lagging.groups(BOB, 1);
     let commands = [Role::Admin, Role::Member].map(|role| set_role(group, BOB, role));

@@ -100,14 +100,17 @@ mod tests {
     fn the_list_of_a_followed_account_finds_what_a_full_search_finds() {
         for seed in 0..20_u8 {
             let limits = SearchLimits { page: 4, many: 3, accounts: 1 + usize::from(seed % 2), changes: 6 };
-            let (mut world, published) = (World::raised(), Published::new(PARTITION.0, limits));
+            let mut world = World::raised();
+            let published = Published::new(PARTITION.0, limits);
             let mut groups: Vec<(ConversationId, u64)> = Vec::new();
             for step in 0..200 {
                 let [what, which, look, ..] = xxh3_64(&[seed, step]).to_le_bytes().map(usize::from);
                 let chosen = which.checked_rem(groups.len()).map(|at| &mut groups[at]);
                 match (what % 16, chosen) {
                     (0, _) | (_, None) => {
-                        let (nonce, title, members) = ([step; 16], String::new(), vec![(bob().account, Role::Member)]);
+                        let nonce = [step; 16];
+                        let title = String::new();
+                        let members = vec![(bob().account, Role::Member)];
                         let created =
                             world.run(ConversationCommand::CreateGroup { actor: alice(), nonce, title, members });
                         groups.push((found(&created), 0));

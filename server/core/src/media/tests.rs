@@ -55,7 +55,8 @@ struct World {
 
 impl World {
     fn new(seed: u64, bug: Option<Bug>) -> Self {
-        let (written, synced) = (Holding::Nothing, Holding::Nothing);
+        let written = Holding::Nothing;
+        let synced = Holding::Nothing;
         let nodes =
             (0..NODES).map(|_| Node { is_up: true, written, synced, has_file: false, has_row: false }).collect();
         let voters = (0..3).map(NodeId).collect();

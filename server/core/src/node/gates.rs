@@ -57,7 +57,8 @@ struct Progress {
 impl Gates {
     pub(super) fn new(node: NodeId, life: Life, pending: Vec<OutboxRow>) -> Self {
         let first_ticket = life.first_number() | GATE_TICKETS;
-        let (partitions, ending) = (BTreeMap::new(), None);
+        let partitions = BTreeMap::new();
+        let ending = None;
         Self { node, first_ticket, next_ticket: first_ticket, pending, partitions, ending, delivered: 0 }
     }
 
@@ -83,7 +84,8 @@ impl Gates {
         leads: bool,
         partitions: impl Iterator<Item = (PartitionId, bool)>,
     ) -> Vec<(PartitionId, Envelope)> {
-        let (mut commands, mut done_by_all) = (Vec::new(), u64::MAX);
+        let mut commands = Vec::new();
+        let mut done_by_all = u64::MAX;
         if self.pending.is_empty() {
             return commands;
         }

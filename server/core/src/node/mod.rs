@@ -244,7 +244,8 @@ impl Node {
             replica.set_thin(holding != Holding::Whole);
             replica.campaign_if_alone();
             let one = Partition::new(replica, config.node, life, durable);
-            let (unapplied, history) = (Unapplied::default(), History::new(holding));
+            let unapplied = Unapplied::default();
+            let history = History::new(holding);
             partitions
                 .insert(partition, Slot { partition: one, state_hash, open: true, unapplied, history, touched: true });
         }
@@ -457,7 +458,8 @@ impl Node {
     }
 
     fn flush_if_due(&mut self) {
-        let (now, every) = (self.now.clock, self.config.flush_every);
+        let now = self.now.clock;
+        let every = self.config.flush_every;
         let due = |flush: &Flush| !flush.under_way && now.saturating_sub(flush.last) >= every;
         let behind = |one: &Partition| one.status().applied > one.durable();
         let flushes = &mut self.flushes;
@@ -526,7 +528,8 @@ impl Node {
         one.touched = true;
         one.state_hash = applied.state_hash;
         one.unapplied.applied(applied.index);
-        let (mut commands, mut bytes) = (0, 0);
+        let mut commands = 0;
+        let mut bytes = 0;
         for ticket in &applied.answered {
             let size = one.partition.answered(*ticket);
             let is_gate = self.gates.answered(*ticket);

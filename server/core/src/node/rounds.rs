@@ -173,7 +173,8 @@ mod tests {
 
     #[test]
     fn every_destination_has_a_limit_of_rounds() {
-        let (mut rounds, now) = (Rounds::new(2), Duration::ZERO);
+        let mut rounds = Rounds::new(2);
+        let now = Duration::ZERO;
         assert!((0..ROUNDS).all(|_| rounds.begin(2, now)) && rounds.is_full(2) && !rounds.begin(2, now));
         assert!(!rounds.is_full(1) && !rounds.is_log_full());
         rounds.applied(2, 1, now);
@@ -186,7 +187,8 @@ mod tests {
 
     #[test]
     fn a_writer_without_progress_is_stalled_while_it_has_work() {
-        let (mut rounds, mut now) = (Rounds::new(1), STALLED_AFTER);
+        let mut rounds = Rounds::new(1);
+        let mut now = STALLED_AFTER;
         assert!(!rounds.is_stalled(1, now), "it has no work");
         rounds.begin(1, now);
         now += STALLED_AFTER / 2;

@@ -226,7 +226,8 @@ fn every_answered_command_releases_its_capacity() {
 
 #[test]
 fn a_snapshot_ends_when_the_log_behind_it_fills_the_disk() {
-    let (mut leader, mut joins) = (Alone::new(), Alone::of(NodeId(2)));
+    let mut leader = Alone::new();
+    let mut joins = Alone::of(NodeId(2));
     let stores = [(ME, StoreId([0; 16])), (NodeId(2), StoreId([2; 16]))];
     leader.handle(Event::Members(Arc::new(MemberMap::founded(&stores.into(), 1))));
     for _ in 0..20 {

@@ -56,7 +56,8 @@ pub(super) struct History {
 
 impl Spread {
     pub(super) fn new(map: &MemberMap, life: Life, result_bytes: usize) -> Self {
-        let (map, source) = (Arc::new(map.clone()), Source::new(result_bytes));
+        let map = Arc::new(map.clone());
+        let source = Source::new(result_bytes);
         Self { map, source, numbers: life.first_number(), filled: DIRECTORY, fill: Fill::Paused(0) }
     }
 
@@ -147,7 +148,8 @@ impl Node {
             return;
         }
         let Some(one) = self.partitions.get_mut(&partition) else { return };
-        let (history, status) = (&mut one.history, one.partition.status());
+        let history = &mut one.history;
+        let status = one.partition.status();
         // A staged snapshot may lack the history.
         let is_whole = history.holding == Holding::Whole
             && one.partition.replica().applies_to().is_some()
@@ -188,7 +190,8 @@ impl Node {
         if results.is_empty() && !self.spread.source.is_followed() {
             return;
         }
-        let (source, mut sent) = (&mut self.spread.source, Sent::new());
+        let source = &mut self.spread.source;
+        let mut sent = Sent::new();
         for result in results {
             source.keep(partition, result, self.now.clock);
         }
@@ -218,9 +221,11 @@ impl Node {
     pub(super) fn collect_thin(&mut self, partition: PartitionId) {
         let Some(one) = self.partitions.get_mut(&partition) else { return };
         let Some(group) = one.followed(self.config.node) else { return };
-        let (applied, may_be_whole) = (one.partition.status().applied, one.history.may_be_whole());
+        let applied = one.partition.status().applied;
+        let may_be_whole = one.history.may_be_whole();
         let follower = one.history.follower.get_or_insert_with(|| Follower::new(applied));
-        let (mut work, mut sent) = (Vec::new(), Sent::new());
+        let mut work = Vec::new();
+        let mut sent = Sent::new();
         while !may_be_whole && let Some(result) = follower.take(group.committed) {
             let term = one.partition.replica().term_at(result.last).unwrap_or(0);
             work.push(Work::Result { result, term });
@@ -303,7 +308,8 @@ impl Node {
     }
 
     fn tick_history(&mut self, partition: PartitionId) {
-        let (me, goal) = (self.config.node, self.goal(partition));
+        let me = self.config.node;
+        let goal = self.goal(partition);
         let Some(one) = self.partitions.get_mut(&partition) else { return };
         let mut sent = Sent::new();
         if let (Some(group), Some(follower)) = (one.followed(me), &mut one.history.follower) {

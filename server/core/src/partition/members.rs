@@ -19,7 +19,8 @@ impl Partition {
         if self.replica.is_transferring() {
             return Ok(None);
         }
-        let (me, group) = (self.replica.config().id, self.replica.group());
+        let me = self.replica.config().id;
+        let group = self.replica.group();
         let step = next_step(map, self.id(), me, &group, |replica| self.replica.member_progress(replica));
         match step {
             Some(Step::Change(change)) => self.replica.propose_members(change)?,

@@ -283,7 +283,8 @@ fn a_leadership_transfer_loses_no_command() {
 fn leadership_is_not_transferred_to_an_unsuitable_node() {
     let mut world = World::new();
     let leader = world.leader();
-    let (follower, silent) = (1 + leader % 3, 1 + (leader + 1) % 3);
+    let follower = 1 + leader % 3;
+    let silent = 1 + (leader + 1) % 3;
     world.ticks(5);
     let error = HandoverError::NotLeader { leader: Some(NodeId(leader)) };
     assert_eq!(world.partition(follower).hand_over(NodeId(silent)), Err(error));

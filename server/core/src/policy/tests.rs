@@ -45,7 +45,8 @@ fn fellows(store: &impl StateRead, account: u64, wanted: impl IntoIterator<Item 
 
 #[test]
 fn one_common_conversation_is_found_in_lists_of_any_two_lengths() {
-    let (mut commands, mut pairs) = (Vec::new(), BTreeSet::new());
+    let mut commands = Vec::new();
+    let mut pairs = BTreeSet::new();
     for one in 2..30 {
         commands.extend((0..one * one / 3).map(|number| ride(one << 32 | number, &[one])));
         for other in (2..one).filter(|other| (one + other) % 3 != 0) {

@@ -96,7 +96,8 @@ impl World {
 
     /// Connects or disconnects a random account, or restarts a node.
     fn change_something(&mut self) {
-        let (id, person) = (NodeId(1 + self.rng.below(NODES)), 1 + self.rng.below(PEOPLE));
+        let id = NodeId(1 + self.rng.below(NODES));
+        let person = 1 + self.rng.below(PEOPLE);
         let restart = self.rng.below(60) == 0;
         let came = self.rng.below(2) == 0;
         let now = self.now;

@@ -179,8 +179,10 @@ fn clients_of_a_restarted_node_have_one_lease_to_reconnect() {
 
 #[test]
 fn an_account_that_moves_to_another_node_never_appears_offline() {
-    let (here, there) = (SessionId(1), SessionId(2));
-    let (mut left, mut joined) = (table().among_peers(), PresenceTable::new(1, BEAT).among_peers());
+    let here = SessionId(1);
+    let there = SessionId(2);
+    let mut left = table().among_peers();
+    let mut joined = PresenceTable::new(1, BEAT).among_peers();
     let mut third = watching(&[ALICE]).among_peers();
     left.watch(WATCHER, &[ALICE].into(), BTreeSet::new());
     left.beat(ALICE, here, 0);
@@ -240,7 +242,9 @@ fn an_invalid_page_has_no_effect() {
 
 #[test]
 fn an_account_in_the_background_is_online_and_away_on_all_nodes() {
-    let (alice, phone, laptop) = (AccountId(1), SessionId(1), SessionId(2));
+    let alice = AccountId(1);
+    let phone = SessionId(1);
+    let laptop = SessionId(2);
     let mut here = PresenceTable::new(1, 20_000).among_peers();
     let mut there = PresenceTable::new(1, 20_000).among_peers();
     let exchange = |here: &mut PresenceTable, there: &mut PresenceTable| {

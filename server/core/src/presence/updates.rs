@@ -127,7 +127,8 @@ mod tests {
             steps in prop::collection::vec((1usize..4, prop::collection::vec(0usize..4, 3), any::<bool>()), 1..40),
         ) {
             let mut updates = Updates::default();
-            let (mut set, mut seen) = (0, 0);
+            let mut set = 0;
+            let mut seen = 0;
             // The state of the client. Each account changes at one version of the set, and is in
             // one datagram of an update.
             let mut known = std::collections::BTreeSet::new();

@@ -163,7 +163,8 @@ impl News {
         let mut mentions = self.row.mentions(account, member).into_iter();
         // A mention may be older than the events that were read.
         let mention = mentions.rfind(|mention| mention.seq > self.after && is_heard(mention.author));
-        let (mention, mut unread) = (mention.map(|mention| mention.seq), unread.map(|(seq, ..)| *seq));
+        let mention = mention.map(|mention| mention.seq);
+        let mut unread = unread.map(|(seq, ..)| *seq);
         let seq = unread.next_back().or(mention)?;
         let earlier = match unread.next() {
             Some(first) if wants_all => first,

@@ -79,7 +79,8 @@ mod tests {
 
     #[test]
     fn a_full_record_answers_completely_or_not_at_all() {
-        let (mut recent, generation) = (Recent::after(MessageId(0)), GENERATION as u64);
+        let mut recent = Recent::after(MessageId(0));
+        let generation = GENERATION as u64;
         let last = 2 * generation + 10;
         for number in 1..=last {
             recent.event(conversation(number), MessageId(number));

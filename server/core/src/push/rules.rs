@@ -77,7 +77,8 @@ pub fn level(preferences: &[RowField], now_ms: u64) -> NotifyLevel {
 pub fn is_quiet(quiet: Option<QuietHours>, now_ms: u64) -> bool {
     let minute = now_ms / 60_000 % (24 * 60);
     quiet.is_some_and(|QuietHours { from, to }| {
-        let (from, to) = (u64::from(from), u64::from(to));
+        let from = u64::from(from);
+        let to = u64::from(to);
         if from <= to { (from..to).contains(&minute) } else { minute >= from || minute < to }
     })
 }

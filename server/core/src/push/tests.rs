@@ -70,7 +70,8 @@ fn directory(words: &BTreeSet<&str>) -> MemoryDirectory {
     };
     directory.put_account(&bob).unwrap();
     if !words.contains("revoked") {
-        let (address, digest) = (Vec::new(), Digest::of(b"address"));
+        let address = Vec::new();
+        let digest = Digest::of(b"address");
         let options = PushOptions::default();
         let phone = PushTargetRow { device: DeviceId(3), account: BOB, service: 1, address, digest, options };
         directory.put_push_target(&phone).unwrap();
@@ -82,7 +83,8 @@ fn directory(words: &BTreeSet<&str>) -> MemoryDirectory {
 fn a_preference_holds_until_its_end() {
     let notify =
         |level, until_ms| vec![RowField { id: Preference::Notify.0, value: Notify { level, until_ms }.encode_body() }];
-    let (muted, default) = (NotifyLevel::Muted, NotifyLevel::Default);
+    let muted = NotifyLevel::Muted;
+    let default = NotifyLevel::Default;
     assert_eq!((level(&[], 0), level(&notify(muted, 0), u64::MAX)), (default, muted));
     assert_eq!((level(&notify(muted, 10), 9), level(&notify(muted, 10), 10)), (muted, default));
     assert_eq!(level(&[RowField { id: Preference::Notify.0, value: vec![0xff] }], 0), default, "the value is invalid");
@@ -353,7 +355,8 @@ fn a_deleted_message_is_not_pushed_but_the_others_of_its_burst_are() {
     let id = world.group(2);
     let covered = |world: &World| {
         let news = News::read(&world.store, PARTITION, id, Seq(0)).unwrap().unwrap();
-        let (all, nobody) = (Members::After(AccountId(0)), Foreground(BTreeSet::new()));
+        let all = Members::After(AccountId(0));
+        let nobody = Foreground(BTreeSet::new());
         let looked = news.look(&world.store, (PARTITION, id), all, world.now, &nobody).unwrap();
         looked.push.first().map(|recipient| (recipient.earlier.0, recipient.seq.0))
     };

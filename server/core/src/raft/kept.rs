@@ -59,7 +59,8 @@ impl Kept {
     /// Adds `count` entries like `entry`, which is the first of them.
     pub(super) fn push(&mut self, entry: &Entry, count: u64) {
         let last = Truncated { index: entry.index + count - 1, term: entry.term };
-        let (bytes, time_ms) = (count * LEAST_BYTES.max(entry.data.len() as u64), Batch::time_of(&entry.data));
+        let bytes = count * LEAST_BYTES.max(entry.data.len() as u64);
+        let time_ms = Batch::time_of(&entry.data);
         self.bytes += bytes;
         match self.spans.back_mut().filter(|span| span.last.term == last.term && span.bytes < SPAN_BYTES) {
             Some(span) => *span = Span { last, bytes: span.bytes + bytes, time_ms: span.time_ms.or(time_ms) },

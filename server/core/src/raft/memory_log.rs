@@ -150,7 +150,8 @@ impl Recovered {
     /// # Errors
     /// The only voter is `me`, so no other replica has the state.
     pub(super) fn lost_state(&mut self, me: GroupMember) -> std::result::Result<bool, ReplicaError> {
-        let (applied, truncated) = (self.applied, self.truncated.index);
+        let applied = self.applied;
+        let truncated = self.truncated.index;
         if applied >= truncated {
             return Ok(false);
         }

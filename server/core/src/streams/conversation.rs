@@ -165,7 +165,9 @@ impl<T> ConversationStream<T> {
 
     fn confirm(&mut self, raises_fence: bool, host: &mut impl Host) {
         self.is_confirming = true;
-        let (conversation, account, writer) = (self.id, self.account, self.posts.writer);
+        let conversation = self.id;
+        let account = self.account;
+        let writer = self.posts.writer;
         host.confirm(Confirmation { conversation, account, writer, raises_fence });
     }
 

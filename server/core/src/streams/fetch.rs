@@ -152,7 +152,8 @@ fn before(seq: Seq) -> Seq {
 
 impl PageQuery {
     pub fn read(&self, store: &impl StateRead, partition: PartitionId, view: &View) -> Result<PagePlan, ReadError> {
-        let (conversation, head) = (self.conversation, view.end());
+        let conversation = self.conversation;
+        let head = view.end();
         let (ranges, first, last) = match &self.fetch {
             FetchUp::Fetch(fetch) => {
                 let anchor = read::seq_at(store, partition, conversation, fetch.anchor, fetch.at)?;
@@ -185,7 +186,8 @@ fn related(
     // Only visible ranges are searched, so that the end of the page reveals no other events.
     let mut seqs = Vec::new();
     for (from, to) in read::visible(&view.member, view.end()).into_iter().filter(|(_, to)| *to > after) {
-        let (within, most) = ((after.max(before(from)), to), limit as usize - seqs.len());
+        let within = (after.max(before(from)), to);
+        let most = limit as usize - seqs.len();
         seqs.extend(read::related(store, (partition, conversation), (first, last), within, most)?);
     }
     Ok(seqs)

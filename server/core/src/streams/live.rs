@@ -326,7 +326,8 @@ mod tests {
 
     #[test]
     fn a_stream_gets_the_next_events_that_it_has_room_for() {
-        let (live, now) = (Live::<u64>::default(), 0);
+        let live = Live::<u64>::default();
+        let now = 0;
         for seq in 5..=9u8 {
             live.push(Seq(seq.into()), frame(seq, 10), now, None);
         }
@@ -362,7 +363,9 @@ mod tests {
 
     #[test]
     fn positions_only_rise_and_are_reported_once_to_others() {
-        let (live, alice, bob) = (Live::<u64>::default(), AccountId(1), AccountId(2));
+        let live = Live::<u64>::default();
+        let alice = AccountId(1);
+        let bob = AccountId(2);
         assert!(!live.mark(alice, Seq(3), Seq(1)), "no stream sends receipts");
         live.want_receipts();
         assert!(live.mark(alice, Seq(3), Seq(1)));
@@ -391,7 +394,8 @@ mod tests {
 
     #[test]
     fn a_member_that_returns_is_not_gone() {
-        let (live, bob) = (Live::<u64>::default(), AccountId(2));
+        let live = Live::<u64>::default();
+        let bob = AccountId(2);
         live.members(Seq(4), &[(bob, Role::None)]);
         assert_eq!(live.gone(bob), Some(Seq(4)));
         live.members(Seq(5), &[(bob, Role::Member)]);

@@ -116,7 +116,9 @@ impl<T> Posts<T> {
     }
 
     fn wait_of(&self, post: &Post, host: &impl Host) -> Wait {
-        let (conversation, actor, writer) = (self.conversation, self.actor, self.writer);
+        let conversation = self.conversation;
+        let actor = self.actor;
+        let writer = self.writer;
         match self.backend {
             Some(backend) if needs_verdict(backend, actor.account, post) && host.has_check(backend) => {
                 Wait::Place(Box::new(Question { backend, conversation, actor, writer, post: post.clone() }))
@@ -172,7 +174,9 @@ impl<T> Posts<T> {
             return Err(refusal);
         }
         self.limited = None;
-        let (conversation, actor, writer) = (self.conversation, self.actor, self.writer);
+        let conversation = self.conversation;
+        let actor = self.actor;
+        let writer = self.writer;
         Ok(match self.fence {
             Some(fence) => ConversationCommand::FencedPost { conversation, actor, writer, post: body, fence },
             None => ConversationCommand::Post { conversation, actor, writer, post: body },

@@ -181,7 +181,9 @@ impl Copier {
     }
 
     fn copy(&mut self, result: &Written) -> Result<Change, CopyError> {
-        let (after, last, index) = (result.after, result.last, self.row.applied);
+        let after = result.after;
+        let last = result.last;
+        let index = self.row.applied;
         let misfit = CopyError::Misfit { after, last, index };
         let mut content = result.content().map_err(|error| CopyError::Undecodable { last, error })?;
         let own = partition_key(self.partition);

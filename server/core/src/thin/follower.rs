@@ -161,7 +161,8 @@ impl Follower {
     }
 
     pub(crate) fn tick(&mut self, group: &Group, sent: &mut Sent) {
-        let (after, is_full) = (self.received(), self.is_full());
+        let after = self.received();
+        let is_full = self.is_full();
         let Some(stream) = &mut self.stream else { return };
         let is_due = group.committed > after;
         stream.ticks += 1;
@@ -181,7 +182,8 @@ impl Follower {
     /// a stream of this node.
     pub(crate) fn poll(&mut self, group: &Group, unwritten_bytes: u64, streams: &mut u64, sent: &mut Sent) {
         self.unwritten_bytes = unwritten_bytes;
-        let (after, is_full) = (self.received(), self.is_full());
+        let after = self.received();
+        let is_full = self.is_full();
         let is_new = group.leader.is_some() && std::mem::replace(&mut self.leader, group.leader) != group.leader;
         if is_new && self.stream.as_ref().is_none_or(|stream| Some(stream.source) != group.leader) {
             (self.stream, self.last) = (None, None);
@@ -196,7 +198,8 @@ impl Follower {
             None => {
                 let Some(source) = self.next_source(group) else { return };
                 *streams += 1;
-                let (number, parts) = (*streams, Vec::new());
+                let number = *streams;
+                let parts = Vec::new();
                 let stream = Stream { source, number, received: 0, acknowledged: 0, parts, ticks: 0, late: 0 };
                 self.stream.insert(stream).acknowledge(after, false, sent);
             }

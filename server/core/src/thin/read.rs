@@ -157,7 +157,8 @@ impl<L: StateRead> StateRead for ThinRead<'_, L> {
             Covers::Both => return Err(StoreError::Unavailable("this node lacks the history of a partition".into())),
             Covers::History => {}
         }
-        let (mut from, mut to) = (Bytes::copy_from_slice(from), Bytes::copy_from_slice(to));
+        let mut from = Bytes::copy_from_slice(from);
+        let mut to = Bytes::copy_from_slice(to);
         // Seqs have no gaps, so no row lies between two events.
         while !descending
             && from < to

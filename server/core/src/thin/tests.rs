@@ -29,7 +29,8 @@ impl Whole {
 
     /// Applies up to `most` entries in one write, and returns their effects.
     fn apply(&mut self, log: &[Vec<u8>], most: usize) -> Vec<Effect> {
-        let (mut effects, mut ends) = (Vec::new(), Vec::new());
+        let mut effects = Vec::new();
+        let mut ends = Vec::new();
         for (index, data) in (1..).zip(log).skip(usize::try_from(self.machine.applied()).unwrap()).take(most) {
             self.machine.apply(&self.store, index, data, &mut effects).unwrap();
             ends.push(effects.len());
@@ -75,7 +76,8 @@ impl Model {
         let conversations = [bob(), carol()].map(|peer| world.direct(alice(), peer));
         let store = MemoryStore::new();
         let copier = Copier::load(&store, PARTITION, ApplyVersions::THIS).unwrap();
-        let (sources, recent) = ([Whole::new(), Whole::new()], RefCell::new(Recent::new(1_000)));
+        let sources = [Whole::new(), Whole::new()];
+        let recent = RefCell::new(Recent::new(1_000));
         let (chunk, published, asked) = Default::default();
         let mut model = Self { world, conversations, sources, store, copier, recent, chunk, published, asked };
         model.work(&Work::Thin);
@@ -101,7 +103,8 @@ impl Model {
             id,
             crate::conversation::tests::support::writer_of(alice()),
         );
-        let (number, target) = (number.unwrap().0 + 1, 1 + choice as u64 % head);
+        let number = number.unwrap().0 + 1;
+        let target = 1 + choice as u64 % head;
         let post = match choice / 2 % 4 {
             0 => about(number, EventKind::Edit, target),
             1 => rove_protocol::message::Post { body: Bytes::new(), ..about(number, EventKind::Deletion, target) },
@@ -152,7 +155,8 @@ impl Model {
                 let events = |store: &dyn crate::store::StateRead| {
                     read::events(&store, PARTITION, id, Seq(1), row.head, usize::MAX).unwrap()
                 };
-                let (found, then) = (events(&thin), events(&expected));
+                let found = events(&thin);
+                let then = events(&expected);
                 let later = self.sources.each_ref().map(|source| events(&source.store));
                 assert_eq!(found.len(), then.len());
                 for (at, event) in found.iter().enumerate() {
@@ -204,7 +208,8 @@ fn new_events_need_no_question_and_old_ones_fail_without_an_answer() {
     model.sources[0].apply(&model.world.log, usize::MAX);
     model.copy(0);
     model.sources[0] = Whole::new();
-    let (id, thin) = (model.conversations[0], ThinRead { local: &model.store, history: &model });
+    let id = model.conversations[0];
+    let thin = ThinRead { local: &model.store, history: &model };
     let head = model.world.conversation(id).head;
     let events = |from| read::events(&thin, PARTITION, id, Seq(from), head, usize::MAX);
     assert_eq!((events(head.0 - 1).unwrap().len(), model.asked.get()), (2, 0));
@@ -217,8 +222,11 @@ fn new_events_need_no_question_and_old_ones_fail_without_an_answer() {
 fn a_large_result_arrives_in_parts_within_the_window() {
     let mut batch = WriteBatch::default();
     batch.put(&b"key"[..], vec![7; 3 << 20]);
-    let (result, now) = (Written::new(1, &batch, &[], &[0]), std::time::Duration::ZERO);
-    let (mut source, mut follower, mut streams) = (Source::new(usize::MAX), Follower::new(0), 0);
+    let result = Written::new(1, &batch, &[], &[0]);
+    let now = std::time::Duration::ZERO;
+    let mut source = Source::new(usize::MAX);
+    let mut follower = Follower::new(0);
+    let mut streams = 0;
     source.keep(PARTITION, result.clone(), now);
     let group = Group { voters: vec![NodeId(1)], leader: Some(NodeId(1)), committed: 1, extra_ticks: 0 };
     for _ in 0..4 {

@@ -71,7 +71,8 @@ impl<'a> Cursor<'a> {
 
     /// Reads a number whose count of digits is one of `lengths`.
     fn number(&mut self, lengths: &[usize]) -> Option<u32> {
-        let (mut value, mut length) = (0u32, 0);
+        let mut value = 0u32;
+        let mut length = 0;
         let mut letters = self.0.trim_start_matches(is_invisible).chars();
         while let Some(digit) = letters.next().and_then(digit) {
             (value, length) = (value.checked_mul(10)?.checked_add(digit)?, length + 1);
@@ -216,7 +217,8 @@ impl<'a> Cursor<'a> {
         let period = before.or_else(|| self.attempt(Self::period));
         // Thai and German add a word for "o'clock".
         self.0 = [" น.", " Uhr"].iter().find_map(|word| self.0.strip_prefix(word)).unwrap_or(self.0);
-        let (hour, second) = (period.map_or(hour, |period| period.hour(hour)), second.unwrap_or(0));
+        let hour = period.map_or(hour, |period| period.hour(hour));
+        let second = second.unwrap_or(0);
         // 60 is a leap second.
         (hour < 24 && minute < 60 && second <= 60).then(|| Stamp {
             day: None,
@@ -228,7 +230,9 @@ impl<'a> Cursor<'a> {
 
     /// Reads the longest marker such as `PM` or `p. m.`.
     fn period(&mut self) -> Option<Period> {
-        let (mut cursor, mut letters, mut found) = (*self, String::new(), None);
+        let mut cursor = *self;
+        let mut letters = String::new();
+        let mut found = None;
         while letters.chars().count() < Period::LETTERS {
             cursor.spaces();
             let Some(word) = cursor.word() else { break };

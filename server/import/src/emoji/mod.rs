@@ -116,7 +116,8 @@ pub(crate) fn at(before: &str, rest: &str) -> Option<(&'static str, usize)> {
 
 /// Replaces the names in a text by their emoji.
 pub(crate) fn replaced(text: &str) -> String {
-    let (mut result, mut done) = (String::new(), 0);
+    let mut result = String::new();
+    let mut done = 0;
     for (start, _) in text.match_indices(':') {
         if let Some((emoji, length)) = text.get(done..start).and_then(|before| at(before, &text[start..])) {
             result.extend([&text[done..start], emoji]);

@@ -59,7 +59,8 @@ fn a_folder_and_each_kind_of_zip_have_the_same_files() {
     patch(&mut without_flag, 8, &[0, 0]);
     let zip64 = zip_with(&files, SimpleFileOptions::default().large_file(true));
     let stored = zip_with(&files, SimpleFileOptions::default().compression_method(zip::CompressionMethod::STORE));
-    let (dir, zips) = (folder(&files), folder(&[("1", &without_flag), ("2", &zip64), ("3", &stored)]));
+    let dir = folder(&files);
+    let zips = folder(&[("1", &without_flag), ("2", &zip64), ("3", &stored)]);
     for path in [dir.path().to_owned(), zips.path().join("1"), zips.path().join("2"), zips.path().join("3")] {
         let mut export = Export::open(&path).unwrap();
         assert_eq!(export.find(|name| name.contains("main")).unwrap(), ["main.json"]);

@@ -44,7 +44,8 @@ impl Zip {
         if zip.len() > ENTRIES {
             return refused(format!("the ZIP has {} entries, and the limit is {ENTRIES}", zip.len()));
         }
-        let (mut entries, mut total) = (Vec::new(), 0u64);
+        let mut entries = Vec::new();
+        let mut total = 0u64;
         for entry in zip.files().map_err(damaged)? {
             let entry = entry.map_err(damaged)?;
             // Slack writes UTF-8 without the flag for it. Other names are in code page 437.
@@ -124,14 +125,16 @@ fn normal(name: &str) -> String {
 
 impl Entry {
     fn read(&self, path: &Path) -> io::Result<Content> {
-        let (mut file, mut header) = (File::open(path)?, [0; 30]);
+        let mut file = File::open(path)?;
+        let mut header = [0; 30];
         file.seek(SeekFrom::Start(self.header)).map_err(damaged)?;
         file.read_exact(&mut header).map_err(damaged)?;
         if !header.starts_with(b"PK\x03\x04") {
             return Err(damaged("an entry has no header"));
         }
         let length = |at: usize| i64::from(u16::from_le_bytes([header[at], header[at + 1]]));
-        let (name, extra_fields) = (length(26), length(28));
+        let name = length(26);
+        let extra_fields = length(28);
         file.seek_relative(name + extra_fields)?;
         let packed = file.take(self.packed);
         let content: Content = if self.is_deflated { Box::new(DeflateDecoder::new(packed)) } else { Box::new(packed) };

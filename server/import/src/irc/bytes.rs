@@ -48,7 +48,8 @@ pub(super) fn without_codes(line: &str) -> Cow<'_, str> {
     if !line.contains(is_code) {
         return line.into();
     }
-    let (mut text, mut rest) = (String::new(), line);
+    let mut text = String::new();
+    let mut rest = line;
     while let Some(at) = rest.find(is_code) {
         text.push_str(&rest[..at]);
         let after = &rest.as_bytes()[at + 1..];

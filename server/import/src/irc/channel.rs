@@ -189,7 +189,8 @@ impl Reader<'_> {
         for nick in authors.values() {
             note(&mut self.authors, nick);
         }
-        let (dated_id, start) = (log.dated_id(), start.unwrap_or_default());
+        let dated_id = log.dated_id();
+        let start = start.unwrap_or_default();
         let mut timeline = Timeline::new(log.offset().map_or_else(|| self.options.zone.clone(), TimeZone::fixed));
         log.lines(|number, line| {
             let location = format_args!("{}:{number}", log.path.display());
@@ -234,7 +235,8 @@ impl Reader<'_> {
         skipped.add(WENT_BACK, (instant.ordered_ms != instant.written_ms).into(), location);
         skipped.add(CODES, said.had_codes.into(), location);
         skipped.add(REPAIRED, said.is_damaged.into(), location);
-        let (author, text) = (said.nick.to_lowercase(), self.text_of(&said.text));
+        let author = said.nick.to_lowercase();
+        let text = self.text_of(&said.text);
         let message = Message { id, author, time_ms: instant.ordered_ms, text, ..Message::default() };
         self.into.add(self.channel, message, location).map(drop)
     }

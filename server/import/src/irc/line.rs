@@ -191,7 +191,8 @@ fn body<'a>(rest: &'a str, layout: Layout, line: &str) -> Body<'a> {
 /// Reads the text after `<`.
 fn message(quoted: &str) -> Body<'_> {
     let Some((nick, text)) = quoted.split_once('>') else { return Body::Faulty(FaultKind::Nick) };
-    let (nick, text) = (bare_nick(nick), text.strip_prefix([' ', '\t']).unwrap_or(text));
+    let nick = bare_nick(nick);
+    let text = text.strip_prefix([' ', '\t']).unwrap_or(text);
     if nick.is_empty() {
         Body::Faulty(FaultKind::Nick)
     } else if nick.starts_with('*') {

@@ -185,7 +185,8 @@ impl Log {
     /// Returns the offset in a name of Pidgin, such as `2024-05-31.100000+0200CEST.txt`.
     pub(super) fn offset(&self) -> Option<Offset> {
         let name = self.path.file_name()?.to_str()?;
-        let (time, offset) = (name.get(10..17)?.strip_prefix('.')?, name.get(17..22)?);
+        let time = name.get(10..17)?.strip_prefix('.')?;
+        let offset = name.get(17..22)?;
         time.parse::<u32>().ok()?;
         scan(&format!("0:00{offset}"))?.0.offset
     }
@@ -263,7 +264,8 @@ fn any_date(path: &str) -> Option<Date> {
         {
             return date_of(year.parse().ok()?, month, day.parse().ok()?);
         }
-        let (second, third) = (parts.next()?, parts.next()?);
+        let second = parts.next()?;
+        let third = parts.next()?;
         let middle = second.parse().ok().or_else(|| month(second))?;
         match (first.len(), third.len()) {
             (4, 1 | 2) => date_of(first.parse().ok()?, middle, third.parse().ok()?),

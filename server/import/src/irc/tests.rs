@@ -109,7 +109,8 @@ fn clocks_of_12_and_24_hours_pass_noon_and_midnight() {
 #[test]
 fn a_date_is_never_invented() {
     let error = |log: &str, options| import_with(&[("dock.log", log.as_bytes())], options).err().unwrap();
-    let (plain, ambiguous) = (Options::default(), "[01/02/2024 10:00] <a> 1");
+    let plain = Options::default();
+    let ambiguous = "[01/02/2024 10:00] <a> 1";
     assert!(error("[10:00] <a> 1", &plain).contains("no date"));
     assert!(error("May 31 10:00:00 <a>\t1", &plain).contains("no date"));
     assert!(error(ambiguous, &plain).contains("--date-order mdy if line 1 is from 2024-01-02"));
@@ -347,7 +348,8 @@ proptest! {
         form in 0..6usize,
     ) {
         let mut time = jiff::Timestamp::from_second(start).unwrap();
-        let (mut log, mut expected) = (format!("{}\n", time.strftime(first)), Vec::new());
+        let mut log = format!("{}\n", time.strftime(first));
+        let mut expected = Vec::new();
         for (pause, kind, nick, text) in &talk {
             let before = time.strftime("%F").to_string();
             time += jiff::SignedDuration::from_secs(*pause);

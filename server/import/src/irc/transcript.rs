@@ -142,7 +142,9 @@ pub fn parse(bytes: &[u8]) -> io::Result<Transcript> {
     let orders = survey.evidence.orders();
     let mut parser = Parser::new(survey, UTF_8, orders, None).with_any_year();
 
-    let (mut transcript, mut midnight, mut minute) = (Transcript::default(), None, 0);
+    let mut transcript = Transcript::default();
+    let mut midnight = None;
+    let mut minute = 0;
     for (line, number) in lines().zip(1..) {
         let counts = &mut transcript.counts;
         let entry = match parser.line(line, &Nicks::new()) {

@@ -53,7 +53,8 @@ pub fn read(path: &Path, into: &mut Collector) -> Result<(), ReadError> {
     into.count_idle_people();
     let mut lines = export.lines(name)?;
     let (titles, simultaneous, team) = Default::default();
-    let (mut reader, mut has_version) = (Reader { export: &export, into, titles, simultaneous, team, line: 0 }, false);
+    let mut reader = Reader { export: &export, into, titles, simultaneous, team, line: 0 };
+    let mut has_version = false;
     while let Some((number, line)) = lines.next_json().map_err(|error| export.error(name, error))? {
         if line.trim_ascii().is_empty() {
             continue;
@@ -205,7 +206,8 @@ impl Reader<'_> {
         earliest_ms: u64,
         thread: Option<String>,
     ) -> Result<Option<String>, ReadError> {
-        let (props, reactions) = (&post["props"], post.list("reactions"));
+        let props = &post["props"];
+        let reactions = post.list("reactions");
         let is_notice = post.text("type").is_some_and(|kind| kind.starts_with("system_"));
         let origin = if is_notice { None } else { post.text("user").zip(post.number("create_at")) };
         let Some((user, time_ms)) = origin else {
@@ -220,7 +222,8 @@ impl Reader<'_> {
             self.count(ORPHANED, reactions.len() as u64);
             return Ok(None);
         }
-        let (mut author, mut text) = (user.to_owned(), Text::default());
+        let mut author = user.to_owned();
+        let mut text = Text::default();
         match props.text("override_username").filter(|name| *name != user) {
             // Only its members can write in a direct conversation, and any user can set this field.
             Some(name) if self.into.channel_mut(channel).kind == ChannelKind::Direct || !props.flag("from_webhook") => {

@@ -134,7 +134,8 @@ proptest! {
         threads in prop::collection::vec(prop::collection::vec((0..4usize, "[a*# ]{0,3}"), 1..4), 0..9),
     ) {
         let post = |(kind, text): &(usize, String)| {
-            let (user, kind) = ((*kind > 0).then_some("ada"), if *kind == 1 { "system_join" } else { "" });
+            let user = (*kind > 0).then_some("ada");
+            let kind = if *kind == 1 { "system_join" } else { "" };
             json!({ "user": user, "type": kind, "message": text, "create_at": 1 })
         };
         let with_replies = |thread: &Vec<_>| {

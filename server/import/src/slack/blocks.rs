@@ -83,7 +83,8 @@ impl Writer<'_> {
 
     fn items(&mut self, list: &Value, text: &mut Text) {
         let style = Style { quote: list.number("border") > Some(0), ..Style::PLAIN };
-        let (depth, offset) = (list.number("indent").unwrap_or(0), list.number("offset").unwrap_or(0));
+        let depth = list.number("indent").unwrap_or(0);
+        let offset = list.number("offset").unwrap_or(0);
         for (item, index) in list.list("elements").iter().zip(1..) {
             let number = (list["style"] == "ordered").then(|| offset.saturating_add(index));
             text.line();
@@ -99,7 +100,8 @@ impl Writer<'_> {
     }
 
     fn element(&mut self, element: &Value, outer: Style, text: &mut Text) {
-        let (marks, field) = (&element["style"], |name: &str| element[name].as_str().unwrap_or_default());
+        let marks = &element["style"];
+        let field = |name: &str| element[name].as_str().unwrap_or_default();
         let style =
             Style { bold: marks.flag("bold"), italic: marks.flag("italic"), struck: marks.flag("strike"), ..outer };
         match field("type") {

@@ -34,7 +34,8 @@ enum Token<'a> {
 
 impl Markup for Writer<'_> {
     fn text(&mut self, mut rest: &str) -> Text {
-        let (mut text, mut is_quote) = (Text::default(), false);
+        let mut text = Text::default();
+        let mut is_quote = false;
         while let Some((before, after)) = rest.split_once(FENCE)
             && let Some((code, after)) = after.split_once(FENCE)
         {
@@ -181,11 +182,16 @@ pub(super) fn unescaped(text: &str) -> String {
 
 /// Splits a line. An opening mark stays text until its closing mark is found.
 fn tokens(line: &str) -> Vec<Token<'_>> {
-    let (mut tokens, mut open, mut done, mut at) = (Vec::new(), [None; MARKS.len()], 0, 0);
+    let mut tokens = Vec::new();
+    let mut open = [None; MARKS.len()];
+    let mut done = 0;
+    let mut at = 0;
     let last_target_end = line.rfind('>').unwrap_or(0);
     while let Some(skipped) = line[at..].find(['*', '_', '~', '`', '<', ':']) {
         at += skipped;
-        let (before, sign, after) = (&line[..at], line.as_bytes()[at], &line[at + 1..]);
+        let before = &line[..at];
+        let sign = line.as_bytes()[at];
+        let after = &line[at + 1..];
         let found = match sign {
             b'`' => after
                 .split_once('`')

@@ -71,7 +71,8 @@ impl<'a> History<'a> {
     }
 
     pub(super) fn read(mut self) -> Result<(), ReadError> {
-        let (export, folder) = (self.export, self.folder.clone());
+        let export = self.export;
+        let folder = self.folder.clone();
         let listing = export.list(&folder)?;
         for entry in listing.unusable {
             self.into.skipped.add_named(UNUSABLE, format_args!("{folder}/{entry}"));
@@ -173,9 +174,11 @@ impl<'a> History<'a> {
                 _ => files.push(self.file(file)),
             }
         }
-        let (mut reactions, mut unnamed) = (Vec::new(), 0);
+        let mut reactions = Vec::new();
+        let mut unnamed = 0;
         for reaction in entry.list("reactions") {
-            let (name, before) = (reaction.text("name"), reactions.len());
+            let name = reaction.text("name");
+            let before = reactions.len();
             reactions.extend(reaction.texts("users").filter_map(|user| Some((self.names.person(user).into(), name?))));
             let count = reaction.number("count").unwrap_or(0).max(reaction.list("users").len() as u64);
             unnamed = count.saturating_sub((reactions.len() - before) as u64).saturating_add(unnamed);
@@ -197,7 +200,8 @@ impl<'a> History<'a> {
     /// Returns the author, and the beginning of the text if it must name the author.
     fn author(&mut self, entry: &Value) -> Option<(PersonId, Text)> {
         let uploader = || entry.list("files").first().unwrap_or(&entry["file"]).text("user");
-        let (bot, shown) = (entry.text("bot_id"), entry.text("username"));
+        let bot = entry.text("bot_id");
+        let shown = entry.text("username");
         let user = entry.text("user").or(entry["comment"].text("user")).or(bot).or_else(uploader);
         let poster = self.names.person(user.or(shown.and(Some("bot")))?).to_owned();
         let is_bot = bot.is_some() || user.is_none() || entry["subtype"] == "bot_message";
@@ -245,7 +249,8 @@ impl<'a> History<'a> {
 
     /// Finds a file in the places that Slack, slackdump and mmetl use.
     fn file(&self, file: &Value) -> Attachment {
-        let (id, name) = (file.text("id"), file.first(&["name", "title"]).unwrap_or("unknown"));
+        let id = file.text("id");
+        let name = file.first(&["name", "title"]).unwrap_or("unknown");
         let mut locations = Vec::new();
         let address = file.first(&["url_private_download", "url_private"]);
         locations.extend(address.filter(|path| !path.contains("://")).map(|path| format!("{}/{path}", self.folder)));

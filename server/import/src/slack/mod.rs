@@ -186,7 +186,8 @@ fn read_lists(
     let mut channels = Vec::new();
     for (list, kind) in LISTS {
         each_listed(export, list, into, |id, listed, into| {
-            let (name, number) = (rove_text::nfc(listed.text("name").unwrap_or(id)), into.channel(id));
+            let name = rove_text::nfc(listed.text("name").unwrap_or(id));
+            let number = into.channel(id);
             let folder = folders.remove(id).or_else(|| folders.remove(&name)).map(|folder| (index, folder));
             // Other programs that write this format list private channels in `channels.json`.
             let is_private = ["is_private", "is_im", "is_mpim"].iter().any(|flag| listed.flag(flag));
@@ -206,7 +207,8 @@ fn read_lists(
                 }
                 into.doubts.add(PUBLIC_AND_PRIVATE, &name);
             }
-            let (channel, person) = (into.channel_mut(number), |id| names.person(id).to_owned());
+            let channel = into.channel_mut(number);
+            let person = |id| names.person(id).to_owned();
             channel.members.extend(listed.texts("members").map(person));
             channel.admins.extend(listed.text("creator").map(person));
             channels.push(Listed { number, name, folder });

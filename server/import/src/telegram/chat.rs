@@ -247,7 +247,8 @@ impl Chat {
                 context.into.skipped.add(CUSTOM_REACTIONS, count, location);
                 continue;
             };
-            let (before, emoji) = (found.len(), emojis::get(emoji).map_or(emoji, emojis::Emoji::as_str));
+            let before = found.len();
+            let emoji = emojis::get(emoji).map_or(emoji, emojis::Emoji::as_str);
             for recent in reaction["recent"].as_array().into_iter().flatten() {
                 found.extend(
                     self.person(recent, ["from", "from_id"], context).map(|person| Reaction::new(person, emoji)),
@@ -262,7 +263,8 @@ impl Chat {
     /// the action is known.
     fn service(&mut self, action: &str, value: &Value, line: u64, context: &mut Context<'_>) -> bool {
         let listed = value["members"].as_array().into_iter().flatten().map(|name| name.as_str().unwrap_or_default());
-        let (actor, actor_name) = (id_of(&value["actor_id"]), value["actor"].as_str().unwrap_or_default());
+        let actor = id_of(&value["actor_id"]);
+        let actor_name = value["actor"].as_str().unwrap_or_default();
         if let Some(actor) = &actor {
             self.members.know(actor, actor_name);
         }

@@ -178,7 +178,8 @@ impl Writer<'_> {
 
     /// Adds a place, a contact, a game or an invoice.
     fn card(&mut self, message: &Value) {
-        let (point, contact) = (&message["location_information"], &message["contact_information"]);
+        let point = &message["location_information"];
+        let contact = &message["contact_information"];
         let mut location = joined(message, &["place_name", "address"], ", ");
         if let (Some(latitude), Some(longitude)) = (point["latitude"].as_f64(), point["longitude"].as_f64()) {
             location = format!("{location}{}{latitude}, {longitude}", if location.is_empty() { "" } else { ": " });

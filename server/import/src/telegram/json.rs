@@ -88,7 +88,9 @@ impl<R: BufRead> Walker<R> {
             return Err(self.invalid("not JSON: a value is expected"));
         }
         self.value.clear();
-        let (mut depth, mut in_string, mut is_escaped) = (0, false, false);
+        let mut depth = 0;
+        let mut in_string = false;
+        let mut is_escaped = false;
         loop {
             let bytes = self.reader.fill_buf()?;
             if bytes.is_empty() {

@@ -118,7 +118,8 @@ impl<R: BufRead> Reader<'_, R> {
     /// Reads a chat, or the top of an account's export. Returns whether it has found a chat.
     fn object(&mut self, mut header: Header) -> Result<bool, Failure> {
         self.json.take(b'{')?;
-        let (mut chat, mut has_chats) = (None::<Chat>, false);
+        let mut chat = None::<Chat>;
+        let mut has_chats = false;
         while let Some(key) = self.json.key()? {
             match key.as_str() {
                 "name" => header.name = self.value()?.as_str().map(str::to_owned),

@@ -157,10 +157,8 @@ fn replies_and_topics_become_threads_and_named_reactions_stay() {
 
 #[test]
 fn an_account_has_chats_of_each_kind_with_their_members() {
-    let (tomo, piet) = (
-        json!({ "text": "a", "from": "Tomo", "from_id": "user2" }),
-        json!({ "text": "b", "from": "Piet", "from_id": "user3" }),
-    );
+    let tomo = json!({ "text": "a", "from": "Tomo", "from_id": "user2" });
+    let piet = json!({ "text": "b", "from": "Piet", "from_id": "user3" });
     let removal = json!({ "type": "service", "action": "remove_members", "actor": "Ines", "members": ["Piet"] });
     let chats = [
         chat("personal_chat", 2, &json!([tomo])),
@@ -195,7 +193,8 @@ fn an_account_has_chats_of_each_kind_with_their_members() {
 fn the_removal_of_a_shared_name_ends_both_memberships() {
     let ben = |id: &str| json!({ "text": "a", "from": "Ben", "from_id": id });
     let notice = |action: &str| json!({ "type": "service", "action": action, "actor": "Ines", "members": ["Ben"] });
-    let (removal, invitation) = (notice("remove_members"), notice("invite_members"));
+    let removal = notice("remove_members");
+    let invitation = notice("invite_members");
     for (messages, members, doubted) in [
         (json!([ben("user2"), ben("user3"), removal]), 0, 2),
         (json!([ben("user2"), ben("user3"), removal, ben("user3")]), 1, 1),

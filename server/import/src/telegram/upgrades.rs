@@ -41,7 +41,8 @@ pub(super) fn pair(mut parts: Vec<Part>, into: &mut Collector) {
             }
         }
         for part in near {
-            let (channel, upgrade) = (into.channel_mut(part.number), part.upgrade.clone());
+            let channel = into.channel_mut(part.number);
+            let upgrade = part.upgrade.clone();
             if channel.recognition == Recognition::Id {
                 channel.recognition =
                     if part.is_supergroup { Recognition::After(upgrade) } else { Recognition::Before(upgrade) };

@@ -27,7 +27,9 @@ impl Rendered {
     /// Cuts the text into pieces of at most `bytes`. Marks pair within a line, so a formatted text
     /// is cut after a line if possible, and a block of code is closed and opened again.
     pub fn pieces(&self, bytes: usize) -> Vec<String> {
-        let (mut pieces, mut rest, mut fence) = (Vec::new(), self.text.as_str(), "");
+        let mut pieces = Vec::new();
+        let mut rest = self.text.as_str();
+        let mut fence = "";
         while !rest.is_empty() {
             let mut piece = if fence.is_empty() { String::new() } else { format!("{fence}\n") };
             let is_last = piece.len() + rest.len() <= bytes;
@@ -157,7 +159,8 @@ impl Writer {
 fn trimmed(line: Vec<Piece>) -> Vec<Piece> {
     let mut pieces = Vec::with_capacity(line.len());
     for piece in line {
-        let (start, inner) = (piece.text.len() - piece.text.trim_start().len(), piece.text.trim().len());
+        let start = piece.text.len() - piece.text.trim_start().len();
+        let inner = piece.text.trim().len();
         if piece.is_code || piece.marks == [false; 3] {
             pieces.push(piece);
             continue;
@@ -190,7 +193,9 @@ fn escape(pieces: &mut [Piece]) {
         count(pieces, MARKS[mark]) + usize::from(pieces.iter().any(|piece| piece.marks[mark])) > 1
     });
     for piece in pieces.iter_mut().filter(|piece| !piece.is_code && (has_backticks || pairs.contains(&true))) {
-        let (mut text, mut rest, mut is_link) = (String::new(), piece.text.as_str(), false);
+        let mut text = String::new();
+        let mut rest = piece.text.as_str();
+        let mut is_link = false;
         while let Some(letter) = rest.chars().next() {
             let (run, after) = rest.split_at(rest.len() - rest.trim_start_matches(letter).len());
             let is_word = |letter: char| letter.is_ascii_alphanumeric();
@@ -227,7 +232,8 @@ fn escape_single_marks(pieces: &mut [Piece]) {
             continue;
         }
         for piece in pieces.iter_mut().filter(|piece| !piece.is_code) {
-            let (mut text, mut link_end) = (String::new(), 0);
+            let mut text = String::new();
+            let mut link_end = 0;
             for (at, letter) in piece.text.char_indices() {
                 let (before, rest) = piece.text.split_at(at);
                 if at >= link_end && begins_link(before, rest) {
@@ -252,7 +258,9 @@ fn begins_link(before: &str, rest: &str) -> bool {
 
 /// Joins the pieces of a line with their marks.
 fn marked(pieces: &[Piece]) -> String {
-    let (mut line, mut open, mut is_in_link) = (String::new(), Vec::<usize>::new(), false);
+    let mut line = String::new();
+    let mut open = Vec::<usize>::new();
+    let mut is_in_link = false;
     let end = Piece { text: String::new(), is_code: false, marks: [false; 3] };
     for piece in pieces.iter().chain([&end]) {
         let closing: Vec<_> = open.iter().rev().copied().filter(|mark| !piece.marks[*mark]).collect();

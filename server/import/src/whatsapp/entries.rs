@@ -36,7 +36,9 @@ impl Layout {
         /// People add a heading or a remark before the first entry.
         const HEADING: u64 = 100;
         let mut lines = export.lines(name)?;
-        let (mut layout, mut after_crlf, mut after_lf) = (None::<Self>, 0u64, 0u64);
+        let mut layout = None::<Self>;
+        let mut after_crlf = 0u64;
+        let mut after_lf = 0u64;
         loop {
             let had_crlf = lines.last_had_crlf();
             let Some((number, line)) = lines.next_line().map_err(|error| export.error(name, error))? else { break };
@@ -85,7 +87,8 @@ pub(super) fn read(
     mut each: impl FnMut(Entry) -> Result<(), ReadError>,
 ) -> Result<Strays, ReadError> {
     let mut lines = export.lines(name)?;
-    let (mut current, mut strays) = (None::<Entry>, Strays::default());
+    let mut current = None::<Entry>;
+    let mut strays = Strays::default();
     loop {
         let had_crlf = lines.last_had_crlf();
         let Some((number, line)) = lines.next_line().map_err(|error| export.error(name, error))? else { break };

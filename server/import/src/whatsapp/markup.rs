@@ -10,7 +10,8 @@ const MARKS: [char; 3] = ['*', '_', '~'];
 type Lookup<'a> = &'a dyn Fn(&str) -> Option<PersonId>;
 
 pub(super) fn text(mut rest: &str, lookup: Lookup<'_>) -> Text {
-    let (mut text, mut is_line_start) = (Text::default(), true);
+    let mut text = Text::default();
+    let mut is_line_start = true;
     loop {
         let fenced = rest.split_once(FENCE).and_then(|(before, after)| Some((before, after.split_once(FENCE)?)));
         let Some((before, (code, after))) = fenced.filter(|(_, (code, _))| !code.trim().is_empty()) else {
@@ -55,7 +56,9 @@ enum Token<'a> {
 }
 
 fn tokens<'a>(line: &'a str, lookup: Lookup<'_>) -> Vec<Token<'a>> {
-    let (mut tokens, mut open, mut at) = (Vec::new(), [None::<usize>; 3], 0);
+    let mut tokens = Vec::new();
+    let mut open = [None::<usize>; 3];
+    let mut at = 0;
     while let Some(letter) = line[at..].chars().next() {
         let (before, rest) = line.split_at(at);
         let after = &rest[letter.len_utf8()..];

@@ -72,19 +72,22 @@ pub fn read(path: &Path, options: &Options, into: &mut Collector) -> Result<(), 
         (None, orders) => return Err(export.error(&name, survey.evidence.problem(orders))),
     };
     let found = |form: fn(&str) -> &str| title_of(&export.location(&name), survey.announcer.as_deref(), form);
-    let (bare, whole) = (found(without_number), found(|name| name));
+    let bare = found(without_number);
+    let whole = found(|name| name);
     let (id, title, naming) = match given {
         Some(title) => (contact(&title).0, title, Naming::Operator),
         None if whole == bare => (contact(&bare).0, bare, Naming::Export),
         None if survey.announcer.as_ref() == Some(&bare) => (contact(&bare).0, bare, Naming::Numbered),
         None => (contact(&bare).0, whole, Naming::Numbered),
     };
-    let (names, channel) = (Names::of(&survey.authors), into.channel(&id));
+    let names = Names::of(&survey.authors);
+    let channel = into.channel(&id);
     let authors: BTreeSet<_> = survey.authors.iter().map(|author| names.id(author)).collect();
     // The export of two people has the name of the other.
     let is_pair = authors.len() == 2 && survey.authors.iter().any(|author| contact(author).0 == id);
     for author in &survey.authors {
-        let (own, (shared, person)) = (names.id(author), contact(author));
+        let own = names.id(author);
+        let (shared, person) = contact(author);
         if own != shared {
             if !own.starts_with('~') {
                 into.doubts.add(SPELLINGS, &own);
@@ -325,7 +328,8 @@ impl Reader<'_> {
         let path = self.export.location(self.name);
         let location = format_args!("{}:{}", path.display(), entry.line);
         let local = entry.day.date(self.order, None).map(|date| at(date, entry.second));
-        let (line, time) = (entry.line, local.unwrap_or_default());
+        let line = entry.line;
+        let time = local.unwrap_or_default();
         let exists = |name: &str| self.path_of(name).is_some();
         let (content, is_marked) = match (&entry.author, content::of(entry, &exists)) {
             (Some(author), Content::Marked { text, is_edited }) if self.survey.marks.is_message(author, entry) => {

@@ -59,7 +59,8 @@ pub(super) struct List<'a> {
 impl Names {
     /// `authors` are [`cleaned`].
     pub(super) fn of(authors: &BTreeSet<String>) -> Self {
-        let (mut names, mut spellings) = (Self::default(), BTreeMap::new());
+        let mut names = Self::default();
+        let mut spellings = BTreeMap::new();
         for (id, person) in authors.iter().filter(|name| self_chosen(name).is_none()).map(|name| contact(name)) {
             if *spellings.entry(id.clone()).or_insert_with(|| person.username.clone()) != person.username {
                 names.shared.insert(id);
@@ -134,7 +135,8 @@ impl Names {
 
 /// Splits a list at each separator.
 fn parts(text: &str) -> Vec<Range<usize>> {
-    let (mut parts, mut start) = (Vec::new(), 0);
+    let mut parts = Vec::new();
+    let mut start = 0;
     for (at, _) in text.match_indices([',', ' ']) {
         if let Some(separator) = SEPARATORS.iter().find(|separator| at >= start && text[at..].starts_with(**separator))
         {

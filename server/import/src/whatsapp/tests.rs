@@ -60,7 +60,8 @@ fn an_export_of_android_has_texts_files_and_counted_losses() {
         ("PTT-20240531-WA0002.opus", b"3"),
         ("notes.txt", b"4"),
     ];
-    let (options, zipped) = (Options::default(), zip(&files));
+    let options = Options::default();
+    let zipped = zip(&files);
     for (path, problem) in [("", "files of no message"), (CHAT, "no part of the export")] {
         assert!(import_with(&files, path, &options).err().unwrap().contains(problem));
     }
@@ -148,7 +149,8 @@ fn mixed_ends_of_lines_do_not_join_messages() {
 fn an_attachment_is_only_a_visible_file_beside_the_text() {
     let names = ["../secret.pdf", "/etc/host.conf", "inner/a.pdf", ".hidden.pdf", CHAT];
     let entries = names.map(|name| format!("Ines: {name} (file attached)"));
-    let (path, chat) = (format!("export/{CHAT}"), android(&entries.each_ref().map(String::as_str)));
+    let path = format!("export/{CHAT}");
+    let chat = android(&entries.each_ref().map(String::as_str));
     let files: [(&str, &[u8]); 4] =
         [(&path, chat.as_bytes()), ("secret.pdf", b"1"), ("export/inner/a.pdf", b"1"), ("export/.hidden.pdf", b"1")];
     let shown = import_with(&files, "export", &Options::default()).unwrap();
@@ -210,7 +212,8 @@ fn people_who_have_left_are_no_members() {
 /// Returns the authors who are no members, with `?` if that is in doubt.
 fn gone(chat: &str) -> String {
     let shown = try_import(chat, None).unwrap();
-    let (channel, people) = (shown.channel(), shown.0.people.keys());
+    let channel = shown.channel();
+    let people = shown.0.people.keys();
     let marked = |id: &String| format!("{id}{}", if channel.doubted.contains_key(id) { "?" } else { "" });
     people.filter(|id| !channel.members.contains(*id)).map(marked).collect::<Vec<_>>().join("|")
 }
@@ -423,7 +426,9 @@ proptest! {
         ),
         (zero, form) in (prop::sample::select(&[0x30, 0x660, 0x966][..]), 0..5usize),
     ) {
-        let (mut minute, mut chat, mut expected) = (start, String::new(), Vec::new());
+        let mut minute = start;
+        let mut chat = String::new();
+        let mut expected = Vec::new();
         for (pause, author, text) in &talk {
             minute += pause;
             let time = jiff::Timestamp::from_second(minute * 60).unwrap();

@@ -157,7 +157,8 @@ impl Clock {
     /// Accepts the time, unless the wall clock shows another one: the operator has checked only
     /// that clock. Returns whether it did.
     pub fn accept(&self) -> bool {
-        let (wall_ms, mut times) = (self.wall_ms(), self.times.lock());
+        let wall_ms = self.wall_ms();
+        let mut times = self.times.lock();
         let agrees = times.steady.now_ms(self.started.elapsed()).abs_diff(wall_ms) <= AGREE_MS;
         if agrees {
             times.gap.accept();
@@ -168,7 +169,8 @@ impl Clock {
     /// Corrects the time. `sure_ahead_ms` has the times of the nodes without a gap, compared with
     /// the wall clock.
     pub fn look(&self, wall_ms: u64, others: &Others, sure_ahead_ms: &[i64]) {
-        let (mut times, at_ms) = (self.times.lock(), self.monotonic_ms());
+        let mut times = self.times.lock();
+        let at_ms = self.monotonic_ms();
         let at = Duration::from_millis(at_ms);
         times.steady.look(wall_ms, at, others);
         let Some(steady_ms) = times.steady.known_ms(at) else { return };

@@ -303,7 +303,8 @@ impl Driver {
             let shown = leaders.get_mut(usize::from(partition.0));
             shown.is_some_and(|shown| std::mem::replace(shown, node) != node)
         });
-        let (leads, term) = (node == Some(self.shared.id), leader.map(|leader| leader.term));
+        let leads = node == Some(self.shared.id);
+        let term = leader.map(|leader| leader.term);
         tracing::info!(%partition, leads, leader = ?node, ?term, "the leader or its term has changed");
     }
 

@@ -35,9 +35,12 @@ const LOOK_EVERY: Duration = Duration::from_millis(2);
 /// Returns the way to the voters. `runtime` must be that of the transport.
 pub(super) fn remote(shared: &Arc<Shared>, peers: &Arc<dyn Peers>, runtime: &Handle) -> Remote {
     // The transport has handles of the node, so a strong reference would keep the state open.
-    let (shared, peers, runtime) = (Arc::clone(shared), Arc::downgrade(peers), runtime.clone());
+    let shared = Arc::clone(shared);
+    let peers = Arc::downgrade(peers);
+    let runtime = runtime.clone();
     Box::new(move |question| {
-        let (begun, partition) = (Instant::now(), question.partition);
+        let begun = Instant::now();
+        let partition = question.partition;
         let answer = match peers.upgrade() {
             Some(peers) => unwatched(|| runtime.block_on(ask(peers.as_ref(), voters(&shared, partition), question))),
             None => Err("this node is stopping".to_owned()),
@@ -71,7 +74,9 @@ async fn ask(peers: &dyn Peers, voters: Vec<NodeId>, question: &Question) -> Res
         };
         answer.await.map_err(|why| format!("node {node}: {why}"))
     };
-    let (mut voters, mut asked, mut reasons) = (voters.into_iter(), FuturesUnordered::new(), Vec::new());
+    let mut voters = voters.into_iter();
+    let mut asked = FuturesUnordered::new();
+    let mut reasons = Vec::new();
     loop {
         asked.extend(voters.next().map(&ask));
         match timeout(ASK_NEXT_AFTER, asked.next()).await {
@@ -97,7 +102,8 @@ impl Answers {
         let question = Arc::new(versioned::decode::<Question>(VERSION, &question).ok()?);
         let deadline = Instant::now() + CATCH_UP_WITHIN;
         loop {
-            let (answers, question) = (self.clone(), Arc::clone(&question));
+            let answers = self.clone();
+            let question = Arc::clone(&question);
             let (lags, reply) = tokio::task::spawn_blocking(move || answers.read(&question)).await.ok()??;
             if !lags || Instant::now() >= deadline {
                 return Some(reply);

@@ -16,7 +16,8 @@ impl Drain for Tracing {
     type Err = Never;
 
     fn log(&self, record: &Record<'_>, _values: &OwnedKVList) -> Result<(), Never> {
-        let (message, partition) = (record.msg(), self.partition.0);
+        let message = record.msg();
+        let partition = self.partition.0;
         // Information of the crate is logged as debug messages: to an operator, these are details
         // of one partition.
         match record.level() {

@@ -109,14 +109,17 @@ pub(super) fn start(
     directories: Vec<DirectoryReader>,
     stats: &Arc<NodeStats>,
 ) -> Result<ReadPool, StartError> {
-    let ((jobs, next_job), (turns, next_turn)) = (bounded(READS), bounded(READS));
+    let (jobs, next_job) = bounded(READS);
+    let (turns, next_turn) = bounded(READS);
     let (wake, shared_turns) = bounded(directories.len().max(1));
     let shared = Arc::new(Mutex::new(SharedJobs { waiting: VecDeque::new(), turns: 0, wake }));
     let (of_accounts, has_grown) = Default::default();
     let queue = Queues { jobs: next_job, turns: next_turn, of_accounts, shared_turns, shared, has_grown };
     for directory in directories {
         let mut context = ReadContext { state: Arc::clone(state), directory };
-        let (queue, end, stats) = (queue.clone(), supervisor.end(), Arc::clone(stats));
+        let queue = queue.clone();
+        let end = supervisor.end();
+        let stats = Arc::clone(stats);
         supervisor.spawn(Stage::Helper, "read", move || run(&queue, &end, &mut context, &stats))?;
     }
     Ok(ReadPool { jobs, turns, of_accounts: Arc::downgrade(&queue.of_accounts), shared: Arc::downgrade(&queue.shared) })
@@ -158,14 +161,16 @@ impl Drop for Ended {
 /// Runs more threads in the place of this one. The first that ends ends them all.
 fn grow(queue: &Queues, end: &Receiver<()>, context: &ReadContext, stats: &NodeStats) -> Result<(), FatalError> {
     let failed = |message| FatalError::Apply { partition: DIRECTORY, message };
-    let ((ended, first), (running, stop)) = (bounded(1), bounded::<()>(0));
+    let (ended, first) = bounded(1);
+    let (running, stop) = bounded::<()>(0);
     thread::scope(|scope| {
         // Dropped before the scope waits for the threads, also after an error.
         let running = running;
         let mut threads = Vec::new();
         for _ in 0..=WAITING_THREADS {
             let directory = context.directory.another().map_err(|error| failed(error.to_string()))?;
-            let (mut context, stop) = (ReadContext { state: Arc::clone(&context.state), directory }, &stop);
+            let mut context = ReadContext { state: Arc::clone(&context.state), directory };
+            let stop = &stop;
             let ended = Ended(ended.clone());
             let thread = thread::Builder::new().name("read".to_owned()).spawn_scoped(scope, move || {
                 let _ended = ended;

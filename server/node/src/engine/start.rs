@@ -139,7 +139,8 @@ impl Opened {
         let map = self.directory.rows().members().map_err(|error| StartError::Directory(error.to_string()))?;
         let of_map = map.iter().flat_map(|map| &map.nodes).map(|(node, member)| member_of(*node, member.rebuild));
         found.extend(of_map);
-        let (path, node) = (self.config.data_dir.clone(), self.config.node_id);
+        let path = self.config.data_dir.clone();
+        let node = self.config.node_id;
         let nodes = founders(node, self.config.members.clone(), record, &found);
         let nodes = nodes.ok_or(StartError::Forgotten { path, node })?;
         self.config.members.clone_from(&nodes);
@@ -236,7 +237,8 @@ fn run(
     let stats = Arc::clone(&shared.stats);
     // Before any client can connect.
     stats.partitions_restoring.set(core.statuses().filter(|(_, of)| of.restoring).count() as u64);
-    let (log, state) = (Arc::new(log), Arc::new(state));
+    let log = Arc::new(log);
+    let state = Arc::new(state);
     state.set_remote(history::remote(&shared, &peers, runtime));
     mail.answers.begin(&state, &stats);
     let synced = Arc::new(SyncedLogs::new(watermark, synced));
@@ -258,7 +260,8 @@ fn run(
 
     let partitions = config.partitions;
     let stores = Stores { log: Arc::clone(&log), state: Arc::clone(&state), directory: files.clone(), partitions };
-    let (of, out) = (Arc::clone(&shared), Arc::clone(&turns));
+    let of = Arc::clone(&shared);
+    let out = Arc::clone(&turns);
     let inner = Inner { shared: of, turns: out, proposals, linearizable, handovers, reads, stores, lock };
     let node = Node(Arc::new(inner), None);
     let mut runner = NodeRunner { node: node.clone(), supervisor, runtime: None };

@@ -169,17 +169,20 @@ async fn a_log_whose_end_was_replaced_by_a_lower_term_counts_as_sound() {
     let dir = tempfile::tempdir().unwrap();
     // The writer needs a node only for its statistics.
     let (node, _runner) = start(&dir.path().join("node")).await;
-    let (partition, file) = (PartitionId(0), dir.path().join("synced"));
+    let partition = PartitionId(0);
+    let file = dir.path().join("synced");
     let log = Arc::new(RaftLog::open(&dir.path().join("raft")).unwrap());
     let synced = SyncedLogs::new(Watermark::open(&file).unwrap(), vec![Synced::default()]);
     let write = |leader_term, term, last| {
         let hard_state = Some(HardState { term: leader_term, ..HardState::default() });
         let entries = (1..=last).map(|index| LogEntry { index, term, ..LogEntry::default() }).collect();
         let persist = Persist { hard_state, entries, must_sync: true, ..Persist::default() };
-        let ((send, mut rounds), (reports, _reported)) = (mpsc::channel(1), mpsc::channel(1));
+        let (send, mut rounds) = mpsc::channel(1);
+        let (reports, _reported) = mpsc::channel(1);
         send.try_send(LogRound { persists: vec![(partition, persist)], ..LogRound::default() }).unwrap();
         drop(send);
-        let (turns, runtime) = (turns::Turns::new(reports), tokio::runtime::Handle::current());
+        let turns = turns::Turns::new(reports);
+        let runtime = tokio::runtime::Handle::current();
         let run = || log_writer::run(&node.0.shared, &log, &synced, &mut rounds, &turns, &runtime).unwrap();
         std::thread::scope(|scope| scope.spawn(run).join().unwrap());
     };
@@ -247,7 +250,8 @@ async fn posts_in_flight_share_entries_and_syncs() {
     let dir = tempfile::tempdir().unwrap();
     let (node, _runner) = start(dir.path()).await;
     let id = create(&node, ALICE, BOB).await;
-    let (entries, syncs) = (node.stats().log_entries_proposed.get(), node.stats().log_syncs.get());
+    let entries = node.stats().log_entries_proposed.get();
+    let syncs = node.stats().log_syncs.get();
     let answers: Vec<_> = (1..=1_000).map(|number| post(&node, id, ALICE, 1, number)).collect();
     for (index, answer) in answers.into_iter().enumerate() {
         assert_eq!(seq(answer).await, Seq(2 + index as u64), "in the order of the calls");
@@ -271,7 +275,8 @@ async fn an_idle_node_does_almost_no_work() {
     while now().0 < ticks + 20 {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
-    let (ticks, rounds) = (now().0 - ticks, now().1 - rounds);
+    let ticks = now().0 - ticks;
+    let rounds = now().1 - rounds;
     // One round for each tick, and a few for work that remains from the start.
     assert!(rounds <= 5 * ticks, "{rounds} rounds in {ticks} ticks");
 }

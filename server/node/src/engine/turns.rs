@@ -194,7 +194,8 @@ impl Drop for ReplicaTask {
 /// Awaits `next`, and yields if it is ready at once. So the transport also runs under load, when
 /// there is always another event. Yielding each time would cost a system call.
 async fn after_other_tasks<T>(next: impl Future<Output = T>) -> T {
-    let (mut next, mut waited) = (pin!(next), false);
+    let mut next = pin!(next);
+    let mut waited = false;
     let value = poll_fn(|context| {
         let poll = next.as_mut().poll(context);
         waited |= poll.is_pending();

@@ -227,8 +227,10 @@ impl Body for Forward {
     }
 
     fn take(reader: &mut Reader) -> Result<Self, DecodeError> {
-        let (partition, term) = (Wire::take(reader)?, Wire::take(reader)?);
-        let (oldest, first) = (Wire::take(reader)?, Wire::take(reader)?);
+        let partition = Wire::take(reader)?;
+        let term = Wire::take(reader)?;
+        let oldest = Wire::take(reader)?;
+        let first = Wire::take(reader)?;
         let count = reader.varint(registry::FORWARD_COMMANDS as u64)?;
         // No capacity is reserved: the peer may send a false count.
         let mut envelopes = Vec::new();

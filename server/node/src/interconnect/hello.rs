@@ -182,7 +182,8 @@ async fn check(shared: &Shared, hello: Hello) -> Result<PeerHello, Refusal> {
     if hello.node == config.node {
         return Err(Refusal::OwnId(hello.node));
     }
-    let (theirs, ours) = ((hello.lowest, hello.highest), config.versions);
+    let theirs = (hello.lowest, hello.highest);
+    let ours = config.versions;
     let version = theirs.1.min(ours.1);
     if version < theirs.0.max(ours.0) {
         return Err(Refusal::Versions { theirs, ours });

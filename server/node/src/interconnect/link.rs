@@ -138,7 +138,8 @@ async fn write_class(link: Arc<Link>, class: Class, counters: Arc<Counters>) -> 
             batch = link.queue(class).next() => batch,
             lost = link.connection.closed() => return Err(lost.into()),
         };
-        let (frames, bytes) = (batch.len(), batch.iter().map(Bytes::len).sum());
+        let frames = batch.len();
+        let bytes = batch.iter().map(Bytes::len).sum();
         stream.write_all_chunks(&mut batch).await?;
         Counters::add(&counters.sent_frames, frames);
         Counters::add(&counters.sent_bytes, bytes);
@@ -157,7 +158,8 @@ async fn control(context: TaskContext, mut send: SendStream, mut recv: FrameRead
                     let news = Formation::from_body(body)?.formation;
                     within(FrameType::FORMATION, news.len(), registry::FORMATION_BYTES, "bytes of formation state")?;
                     context.link.formation.lock().clone_from(&news);
-                    let (sink, from) = (context.shared.sink.clone(), context.peer.node);
+                    let sink = context.shared.sink.clone();
+                    let from = context.peer.node;
                     let handled = tokio::task::spawn_blocking(move || sink.formation(from, news)).await;
                     handled.map_err(|error| LinkError::Task(error.to_string()))?;
                 }
@@ -231,7 +233,8 @@ fn skip_stream(stream_type: StreamType, reader: &mut FrameReader) -> Result<(), 
 }
 
 fn deliver(context: &TaskContext, class: Class, frame_type: FrameType, body: Bytes) -> Result<(), FrameError> {
-    let (from, sink) = (context.peer.node, &context.shared.sink);
+    let from = context.peer.node;
+    let sink = &context.shared.sink;
     match (class, frame_type) {
         (Class::Urgent | Class::Append, FrameType::RAFT) => sink.raft(from, read_raft(body)?),
         (Class::Urgent | Class::Append, FrameType::THIN) => sink.thin(from, Thin::from_body(body)?.message),
@@ -269,7 +272,8 @@ async fn serve(
     snapshots: Arc<Semaphore>,
 ) -> Result<(), LinkError> {
     let mut reader = FrameReader::new(recv, registry::CALL_BYTES + registry::FRAME_OVERHEAD);
-    let (peer, sink) = (context.peer.node, &context.shared.sink);
+    let peer = context.peer.node;
+    let sink = &context.shared.sink;
     let served = match reader.stream_type().await {
         Ok(Some(StreamType::CALL)) => serve_call(&context, peer, send, reader).await,
         Ok(Some(StreamType::SNAPSHOT)) => snapshot::receive(peer, &**sink, send, reader, &snapshots).await,

@@ -313,7 +313,8 @@ impl Interconnect {
         check(&config)?;
         let trust = Trust::load(config.files, &config.name, config.node)?;
         let port = Arc::<OnceLock<Port>>::default();
-        let (tasks, stop) = (TaskTracker::new(), CancellationToken::new());
+        let tasks = TaskTracker::new();
+        let stop = CancellationToken::new();
         let InterconnectConfig { name, node, store, incarnation, program, versions, peers, .. } = config;
         let shared = Arc::new(Shared {
             config: Fixed { name, node, store, incarnation, program, versions },

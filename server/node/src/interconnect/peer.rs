@@ -183,7 +183,9 @@ struct Dial {
 impl Dial {
     fn new(shared: &Arc<Shared>, peer: &Arc<Peer>, wait: Duration) -> Self {
         let under_way = Arc::new(AtomicBool::new(false));
-        let (shared, peer, begun) = (shared.clone(), peer.clone(), under_way.clone());
+        let shared = shared.clone();
+        let peer = peer.clone();
+        let begun = under_way.clone();
         let done = Box::pin(async move {
             tokio::time::sleep(wait).await;
             begun.store(true, Ordering::Relaxed);
@@ -371,7 +373,9 @@ impl PeerTask {
         // The peer uses this connection too, and would refuse another one.
         self.dial = None;
         let hello = &candidate.hello;
-        let (node, version, program) = (self.peer.node, hello.version, hello.program.clone());
+        let node = self.peer.node;
+        let version = hello.version;
+        let program = hello.program.clone();
         tracing::info!(%node, version, program, remote = %candidate.connection.remote_address(), "connected with node {node}");
         // The peer is allowed now: drop an older reason to disconnect it.
         self.peer.unwanted.send_replace(None);
@@ -411,7 +415,8 @@ async fn unwanted(unwanted: &mut watch::Receiver<Option<NotAllowed>>) -> NotAllo
 
 /// Returns whether a new connection replaces the one in use.
 fn replaces(new: &Candidate, old: &Link, is_lower: bool) -> bool {
-    let (now, before) = (&new.hello, &old.hello);
+    let now = &new.hello;
+    let before = &old.hello;
     if now.store != before.store || now.incarnation != before.incarnation {
         // The peer has restarted, so the old connection is dead. A lower incarnation comes from a
         // delayed packet.

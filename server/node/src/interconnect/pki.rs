@@ -118,7 +118,8 @@ pub(super) fn make_node_between(
     if node.0 == 0 || node.0 > registry::LARGEST_NODE {
         return Err(PkiError::Node(node));
     }
-    let (cluster_file, key_file) = (ca.join(CA_CLUSTER), ca.join(CA_KEY));
+    let cluster_file = ca.join(CA_CLUSTER);
+    let key_file = ca.join(CA_KEY);
     let cluster = of_authority(&cluster_file, read_cluster_name)?;
     if !is_cluster_name(&cluster) {
         return Err(PkiError::Authority {

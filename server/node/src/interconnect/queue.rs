@@ -193,7 +193,8 @@ impl Queue {
 
     fn take(&self) -> Vec<Bytes> {
         let mut waiting = self.waiting.lock();
-        let (mut batch, mut bytes) = (Vec::new(), 0);
+        let mut batch = Vec::new();
+        let mut bytes = 0;
         while let Some(next) = waiting.frames.front() {
             if !batch.is_empty() && bytes + next.len() > registry::WRITE_BATCH {
                 break;

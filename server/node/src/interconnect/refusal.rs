@@ -228,7 +228,8 @@ mod tests {
     #[test]
     fn each_reason_is_new_once_for_each_peer_until_it_connects() {
         let failures = FailureLog::default();
-        let (one, two) = (FailureSource::Peer(NodeId(1)), FailureSource::Peer(NodeId(2)));
+        let one = FailureSource::Peer(NodeId(1));
+        let two = FailureSource::Peer(NodeId(2));
         assert!(failures.is_news(one, 5));
         assert!(!failures.is_news(one, 5));
         assert!(failures.is_news(one, 6) && failures.is_news(two, 5));

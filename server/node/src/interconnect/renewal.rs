@@ -53,7 +53,8 @@ fn is_due(expires: u64) -> bool {
 impl Signer {
     /// Reads the authority, and checks that it can sign for this cluster.
     pub fn authority(&self) -> Result<Authority, TrustError> {
-        let (ca, ca_key) = (&self.files.ca, &self.ca_key);
+        let ca = &self.files.ca;
+        let ca_key = &self.ca_key;
         let certificates = pem::certificates(ca).map_err(wrong("cluster.ca", ca))?;
         let key = pem::private_key(ca_key).map_err(wrong("cluster.ca_key", ca_key))?;
         let unusable = wrong("cluster.ca_key", ca_key);

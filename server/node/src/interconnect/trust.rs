@@ -235,7 +235,8 @@ fn check_own(
     let fail = |error: &dyn fmt::Display| wrong("cluster.certificate", path, &error.to_string());
     let (own, rest) = chain.split_first().ok_or_else(|| fail(&"it contains no certificate"))?;
     let name = server_name(cluster, node).map_err(|error| fail(&error))?;
-    let (now, again) = (UnixTime::now(), format!("make a new one with `rove-server pki node --node {node}`"));
+    let now = UnixTime::now();
+    let again = format!("make a new one with `rove-server pki node --node {node}`");
     let server = WebPkiServerVerifier::builder_with_provider(roots.clone(), provider.clone());
     let server = server.build().map_err(|error| fail(&error))?;
     let client = WebPkiClientVerifier::builder_with_provider(roots.clone(), provider.clone());
@@ -380,7 +381,8 @@ mod tests {
 
     #[test]
     fn errors_name_the_setting_and_say_what_to_do() {
-        let (made, other) = (Made::new(), Made::new());
+        let made = Made::new();
+        let other = Made::new();
         let error = message(Files { ca: other.files().ca, ..made.files() }, "chat", 1);
         assert!(error.contains("authority in cluster.ca"), "{error}");
         let error = message(Files { key: other.files().key, ..made.files() }, "chat", 1);
@@ -388,7 +390,8 @@ mod tests {
         let error = message(Files { ca: "none.pem".into(), ..made.files() }, "chat", 1);
         assert!(error.starts_with("cluster.ca = none.pem"), "{error}");
 
-        let (ca, old) = (made.dir.path().join("ca"), made.dir.path().join("old"));
+        let ca = made.dir.path().join("ca");
+        let old = made.dir.path().join("old");
         let then = SystemTime::now() - Duration::from_secs(7_200);
         let written = make_node_between(&ca, NodeId(1), &old, then, then + Duration::from_secs(60)).unwrap();
         let files = Files { certificate: written.certificate, key: written.key, ..made.files() };
@@ -421,7 +424,8 @@ mod tests {
         let trust = Trust::load(made.files(), "chat", NodeId(1)).unwrap();
         let first = trust.expires();
         assert_eq!(trust.reload(made.files()), Ok(vec![]));
-        let (ca, next) = (made.dir.path().join("ca"), made.dir.path().join("next"));
+        let ca = made.dir.path().join("ca");
+        let next = made.dir.path().join("next");
         make_node(&ca, NodeId(1), &next, 20).unwrap();
         let wrong = Files { key: next.join("node-1.key"), ..made.files() };
         assert!(trust.reload(wrong).unwrap_err().to_string().starts_with("cluster.key = "));

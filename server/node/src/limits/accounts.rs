@@ -136,7 +136,8 @@ impl AccountLimits {
         };
         let wait_ms = allowance.as_mut().map_or(quota_ms, |buckets| buckets.wait(&account, now_ms).min(quota_ms));
         self.refusals.unless_free(Limit::PostedInDay, wait_ms)?;
-        let (posts, data) = (tables.posts.wait(&account, now_ms), tables.posted_kib.wait(&account, now_ms));
+        let posts = tables.posts.wait(&account, now_ms);
+        let data = tables.posted_kib.wait(&account, now_ms);
         self.refusals.unless_free(if posts >= data { Limit::Posts } else { Limit::PostedData }, posts.max(data))?;
         if let Some(to) = to {
             if tables.conversations.wait(&to, now_ms) > 0 {
@@ -361,7 +362,8 @@ mod tests {
     #[test]
     fn no_request_asks_more_strangers_than_are_left() {
         let limits = AccountLimits::new(true, Arc::default());
-        let (burst, every_ms) = (u64::from(STRANGERS.burst), STRANGERS.every_ms);
+        let burst = u64::from(STRANGERS.burst);
+        let every_ms = STRANGERS.every_ms;
         assert_eq!(limits.ask(ALICE, burst + 1, NOW), Err(TooManyStrangers::AtOnce));
         assert_eq!(limits.ask(ALICE, burst - 1, NOW), Ok(()));
         assert_eq!(limits.ask(ALICE, 3, NOW), Err(TooManyStrangers::ForNow(TooOften(2 * every_ms))));
@@ -378,7 +380,9 @@ mod tests {
 
     #[test]
     fn searches_without_pause_get_a_quarter_of_a_core_and_use_no_other_limit() {
-        let (limits, mut now_ms, mut scanned_ms) = (AccountLimits::new(true, Arc::default()), NOW, 0_u64);
+        let limits = AccountLimits::new(true, Arc::default());
+        let mut now_ms = NOW;
+        let mut scanned_ms = 0_u64;
         while now_ms < NOW + 1_000_000 {
             if let Err(TooOften(wait_ms)) = limits.scan(ALICE, now_ms) {
                 assert!(limits.scan(AccountId(2), now_ms).is_ok() && limits.post(ALICE, CHAT, 1, now_ms).is_ok());

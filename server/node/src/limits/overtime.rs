@@ -55,7 +55,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_late_client_gets_overtime_only_while_its_network_has_room() {
-        let (places, limit) = (Places::new(Share { total: 9, per_network: 1, local: 0 }), Duration::from_millis(1));
+        let places = Places::new(Share { total: 9, per_network: 1, local: 0 });
+        let limit = Duration::from_millis(1);
         let [crowded, other] = [[192, 0, 2, 1], [198, 51, 100, 1]].map(IpAddr::from);
         let _taken = places.enter(crowded).unwrap();
         assert_eq!(wait(&places, limit, || Some(other), pending::<()>()).await, None, "overtime ends");

@@ -53,7 +53,8 @@ impl Places {
         if counts.total >= counts.share.total.saturating_add(reserve) {
             return Err(Full::Total);
         }
-        let (here, near) = (counts.networks.get(&network), counts.prefixes.get(&network.prefix()));
+        let here = counts.networks.get(&network);
+        let near = counts.prefixes.get(&network.prefix());
         let share = counts.share.per_network;
         let is_full = *here.unwrap_or(&0) >= share || *near.unwrap_or(&0) >= share.saturating_mul(PLACES_OF_PREFIX);
         if is_full && !network.is_local() {

@@ -93,7 +93,8 @@ mod tests {
         for account in 0..accounts {
             quotas.count(AccountId(account), REPORTED_BYTES + account);
         }
-        let (first, second) = (quotas.report(), quotas.report());
+        let first = quotas.report();
+        let second = quotas.report();
         assert_eq!((first[0].0, first.len()), (AccountId(accounts - 1), REPORTED_ACCOUNTS));
         assert_eq!((second[0].0, second.len()), (AccountId(accounts / 2 - 1), REPORTED_ACCOUNTS));
         assert!(quotas.report().is_empty());

@@ -81,8 +81,8 @@ impl State {
         if self.waiting >= self.limits.waiting {
             return Err(Full::Total);
         }
-        let (share, near) =
-            (self.limits.waiting_per_network, self.tasks.count_where(|other| other.prefix() == network.prefix()));
+        let share = self.limits.waiting_per_network;
+        let near = self.tasks.count_where(|other| other.prefix() == network.prefix());
         if (self.tasks.count_of(network) >= share || near >= share * PLACES_OF_PREFIX) && !network.is_local() {
             return Err(Full::Network);
         }

@@ -30,7 +30,8 @@ impl Timings {
 
     /// Counts the same time `count` times, at the cost of one.
     pub fn observe_many(&self, time: Duration, count: usize) {
-        let (seconds, count) = (time.as_secs_f64(), u32::try_from(count).unwrap_or(u32::MAX));
+        let seconds = time.as_secs_f64();
+        let count = u32::try_from(count).unwrap_or(u32::MAX);
         self.counts[BOUNDS.partition_point(|bound| *bound < seconds)].fetch_add(count.into(), Ordering::Relaxed);
         self.sum.inc_by(seconds * f64::from(count));
     }
@@ -59,7 +60,9 @@ mod tests {
 
     #[test]
     fn a_bucket_includes_its_bound_and_the_last_one_has_none() {
-        let (timings, mut registry, mut text) = (Timings::default(), Registry::default(), String::new());
+        let timings = Timings::default();
+        let mut registry = Registry::default();
+        let mut text = String::new();
         crate::metrics::register(&mut registry, "wait_seconds", " A wait.", timings.clone());
         timings.observe_many(Duration::from_millis(250), 2);
         timings.observe(Duration::from_secs(60));

@@ -112,7 +112,8 @@ mod tests {
 
     #[test]
     fn each_directory_keeps_its_own_id() {
-        let (one, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let one = tempfile::tempdir().unwrap();
+        let other = tempfile::tempdir().unwrap();
         let (file, record) = FormationFile::open(one.path()).unwrap();
         assert_eq!(record, Record::default());
         let map = MemberMap::founded(&[(NodeId(1), file.store())].into(), 6);

@@ -21,6 +21,7 @@ pub(super) fn decode(row: &[u8]) -> Option<(u32, Install)> {
     let (index, rest) = rest.split_first_chunk()?;
     let (term, members) = rest.split_first_chunk()?;
     let conf_state = ConfState::parse_from_bytes(members).ok()?;
-    let (index, term) = (u64::from_be_bytes(*index), u64::from_be_bytes(*term));
+    let index = u64::from_be_bytes(*index);
+    let term = u64::from_be_bytes(*term);
     Some((u32::from_be_bytes(*generation), Install { index, term, conf_state }))
 }

@@ -102,7 +102,9 @@ mod tests {
     #[test]
     fn only_files_of_the_node_become_private() {
         let dir = tempfile::tempdir().unwrap();
-        let (state, inner, foreign) = (dir.path().join("state"), dir.path().join("state/7"), dir.path().join("notes"));
+        let state = dir.path().join("state");
+        let inner = dir.path().join("state/7");
+        let foreign = dir.path().join("notes");
         fs::create_dir(&state).unwrap();
         for file in [&inner, &foreign] {
             fs::write(file, "text").unwrap();

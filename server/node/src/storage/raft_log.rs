@@ -279,7 +279,8 @@ impl RaftLog {
                 _ => Err(error("start of the log", format!("{} bytes", value.len()))),
             },
         };
-        let (truncated, reset) = (begins(TRUNCATED)?, begins(RESET)?);
+        let truncated = begins(TRUNCATED)?;
+        let reset = begins(RESET)?;
         let truncated = if reset.index > truncated.index { reset } else { truncated };
         let mut entries = Vec::new();
         if let (Some(first), Some(last)) = (self.engine.first_index(region), self.engine.last_index(region)) {
@@ -322,7 +323,8 @@ impl RaftLog {
         entries: &RangeInclusive<u64>,
         max_bytes: usize,
     ) -> Result<Vec<LogEntry>, RaftLogError> {
-        let (first, end) = (*entries.start(), *entries.end() + 1);
+        let first = *entries.start();
+        let end = *entries.end() + 1;
         // The engine reserves memory for the whole range.
         let end = end.min(first + MAX_READ);
         let mut tries = READ_TRIES;

@@ -30,7 +30,8 @@ impl Stores {
     /// Unlike a start, this counts no boot, needs no other node, and sets no damaged files aside.
     pub fn open(data_dir: &Path) -> Result<(Self, File), String> {
         let [state, directory] = [Store::Conversations, Store::Directory].map(|of| StoreFiles::of(data_dir, of).path());
-        let (log, lock) = (data_dir.join("raft"), data_dir.join("lock"));
+        let log = data_dir.join("raft");
+        let lock = data_dir.join("lock");
         if let Some(missing) = [&log, &state, &directory].into_iter().find(|path| !path.exists()) {
             return Err(format!("{} does not exist; check data_dir", missing.display()));
         }
@@ -61,7 +62,8 @@ impl Stores {
 
     /// Returns the partitions whose history this node has dropped, or still copies.
     pub fn thin(&self) -> Result<Vec<PartitionId>, String> {
-        let (rows, mut thin) = (self.state.snapshot(), Vec::new());
+        let rows = self.state.snapshot();
+        let mut thin = Vec::new();
         for partition in (1..=self.partitions).map(PartitionId) {
             thin.extend((!rows.is_whole(partition).map_err(|error| error.to_string())?).then_some(partition));
         }
@@ -73,7 +75,8 @@ impl Stores {
     ///
     /// A replica that waits for its first snapshot has no mark, but no history either.
     pub fn whole(&self, with_ends: bool) -> Result<Vec<(PartitionId, LogEnd)>, String> {
-        let (thin, mut whole) = (self.thin()?, Vec::new());
+        let thin = self.thin()?;
+        let mut whole = Vec::new();
         for partition in (1..=self.partitions).map(PartitionId).filter(|partition| !thin.contains(partition)) {
             if let Some(row) = read::partition(&*self.state, partition).map_err(|error| error.to_string())? {
                 whole.push((partition, if with_ends { self.log_after(partition, row.applied)?.end() } else { (0, 0) }));
@@ -111,7 +114,8 @@ mod tests {
             machine.apply(&*state, 1, &bytes::Bytes::new(), &mut Vec::new()).unwrap();
             state.write(&machine.take_batch()).unwrap();
         }
-        let ((key, value), mut mark) = (thin_mark(PartitionId(2)), WriteBatch::default());
+        let (key, value) = thin_mark(PartitionId(2));
+        let mut mark = WriteBatch::default();
         mark.put(key, value);
         state.write(&mark).unwrap();
         let log = Arc::new(RaftLog::open(&dir.path().join("raft")).unwrap());

@@ -356,7 +356,8 @@ mod tests {
     fn entries_of_a_lower_term_can_replace_the_synced_end_of_a_log() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("synced");
-        let (before, after) = (synced(7, 1, 7, 80), synced(8, 2, 6, 55));
+        let before = synced(7, 1, 7, 80);
+        let after = synced(8, 2, 6, 55);
         let logs = SyncedLogs::new(Watermark::open(&path).unwrap(), vec![before]);
         logs.record(false).unwrap();
         logs.before_write(&[after]).unwrap();

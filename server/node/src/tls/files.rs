@@ -46,7 +46,8 @@ mod tests {
         ];
         let clean = chain.each_ref().map(|certificate| certificate.der().clone());
         let dir = tempfile::tempdir().unwrap();
-        let (both, key_file) = (dir.path().join("both"), dir.path().join("key"));
+        let both = dir.path().join("both");
+        let key_file = dir.path().join("key");
         for order in [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]] {
             let parts = order.map(|index| format!("\u{feff}{}", chain[index].pem().replace('\n', "\r\n")));
             std::fs::write(&both, parts.concat() + &key.serialize_pem()).unwrap();

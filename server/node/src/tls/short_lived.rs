@@ -63,7 +63,8 @@ mod tests {
     #[test]
     fn the_certificate_keeps_the_pin_and_is_renewed_before_it_expires() {
         let dir = tempfile::tempdir().unwrap();
-        let (cert, key) = (dir.path().join("cert.pem"), dir.path().join("key.pem"));
+        let cert = dir.path().join("cert.pem");
+        let key = dir.path().join("key.pem");
         make_development_certificate(&cert, &key, None).unwrap();
         let identity = Identity::load(&cert, &key).unwrap();
         assert_eq!(hash(&identity.chain()[0]), None);
@@ -78,7 +79,8 @@ mod tests {
     #[test]
     fn a_certificate_of_another_issuer_is_not_replaced() {
         let dir = tempfile::tempdir().unwrap();
-        let (cert, key) = (dir.path().join("cert.pem"), dir.path().join("key.pem"));
+        let cert = dir.path().join("cert.pem");
+        let key = dir.path().join("key.pem");
         let other = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
         std::fs::write(&cert, other.cert.pem()).unwrap();
         std::fs::write(&key, other.signing_key.serialize_pem()).unwrap();

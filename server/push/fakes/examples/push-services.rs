@@ -15,8 +15,10 @@ use serde_json::json;
 #[tokio::main]
 async fn main() -> std::io::Result<()> {
     let dir = PathBuf::from(std::env::args().nth(1).ok_or(std::io::Error::other("usage: push-services DIRECTORY"))?);
-    let (web, hook) = (WebPush::start(Http::Any).await, Webhook::start(Http::Any).await);
-    let (apns, fcm) = (Apns::start().await, Fcm::start().await);
+    let web = WebPush::start(Http::Any).await;
+    let hook = Webhook::start(Http::Any).await;
+    let apns = Apns::start().await;
+    let fcm = Fcm::start().await;
     let sections = [web.section(&dir), apns.section(&dir), fcm.section(&dir), hook.section(&dir)];
     std::fs::write(dir.join("push.toml"), sections.join("\n"))?;
     let browser = web.subscribe();

@@ -64,7 +64,8 @@ impl Apns {
         let state = State { devices: BTreeMap::new(), public_key, token: None, good: 3_600 };
         let state = Arc::new(Mutex::new(state));
         let pushes = Arc::new(Inbox::default());
-        let (known, inbox) = (state.clone(), pushes.clone());
+        let known = state.clone();
+        let inbox = pushes.clone();
         let server = Server::start(Http::Two, move |head, body| {
             let mut response = match known.lock().take(head, body) {
                 Ok(push) => {

@@ -59,7 +59,8 @@ impl BrowserPush {
     /// Starts the service and the site, with these pages: path, content type and text.
     pub async fn start(pages: Vec<(String, String, String)>) -> Self {
         let browser: Arc<Mutex<Option<mpsc::Sender<String>>>> = Arc::default();
-        let (to, versions) = (browser.clone(), AtomicU64::new(1));
+        let to = browser.clone();
+        let versions = AtomicU64::new(1);
         let server = Server::start(Http::Any, move |head, body| {
             let Some(channel) = head.uri.path().strip_prefix("/push/") else { return status(404, "") };
             let version = versions.fetch_add(1, Ordering::Relaxed).to_string();
@@ -147,7 +148,8 @@ impl Site {
         }
         let head = String::from_utf8_lossy(&head).into_owned();
         let mut words = head.split(' ');
-        let (method, path) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
+        let method = words.next().unwrap_or_default();
+        let path = words.next().unwrap_or_default();
         let header = |name: &str| {
             let lines = head.lines().filter_map(|line| line.split_once(':'));
             lines.into_iter().find(|(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim())

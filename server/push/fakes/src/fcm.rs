@@ -55,7 +55,8 @@ impl Fcm {
     pub async fn start() -> Self {
         let state = Arc::new(Mutex::new(State::default()));
         let pushes = Arc::new(Inbox::default());
-        let (known, inbox) = (state.clone(), pushes.clone());
+        let known = state.clone();
+        let inbox = pushes.clone();
         let public_key = public_key();
         let server = Server::start(Http::Any, move |head, body| {
             let mut state = known.lock();
@@ -152,7 +153,8 @@ impl State {
         }
         let token = jwt::verify(field("assertion").ok_or("no assertion")?, "RS256", &RSA_PKCS1_2048_8192_SHA256, key);
         let claims = token.ok_or("Invalid JWT Signature.")?.claims;
-        let (from, until) = (claims["iat"].as_u64().unwrap_or(0), claims["exp"].as_u64().unwrap_or(0));
+        let from = claims["iat"].as_u64().unwrap_or(0);
+        let until = claims["exp"].as_u64().unwrap_or(0);
         if from > now() + 60 || until <= now() || until - from > 3_600 {
             return Err("Invalid JWT: Token must be a short-lived token (60 minutes) and in a reasonable timeframe.");
         }
@@ -186,7 +188,8 @@ impl State {
             return Err((401, "UNAUTHENTICATED"));
         }
         let json: Value = serde_json::from_slice(body).map_err(|_| invalid)?;
-        let (message, android) = (&json["message"], &json["message"]["android"]);
+        let message = &json["message"];
+        let android = &json["message"]["android"];
         let data = message["data"].as_object().ok_or(invalid)?;
         let mut size = 0;
         for (name, value) in data {

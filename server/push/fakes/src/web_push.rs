@@ -57,7 +57,8 @@ impl WebPush {
     pub async fn start(http: Http) -> Self {
         let browsers = Arc::new(Mutex::new(BTreeMap::new()));
         let pushes = Arc::new(Inbox::default());
-        let (known, inbox) = (browsers.clone(), pushes.clone());
+        let known = browsers.clone();
+        let inbox = pushes.clone();
         let server = Server::start(http, move |head, body| match take(&known.lock(), head, body) {
             Ok(push) => {
                 inbox.add(push);
@@ -70,7 +71,8 @@ impl WebPush {
     }
 
     pub fn subscribe(&self) -> Subscription {
-        let (mut private, mut auth) = ([0; 32], [0; 16]);
+        let mut private = [0; 32];
+        let mut auth = [0; 16];
         let random = SystemRandom::new();
         random.fill(&mut private).and(random.fill(&mut auth)).expect("there are random numbers");
         let private = SecretKey::from_slice(&private).expect("all but one in 2^32 numbers are keys");

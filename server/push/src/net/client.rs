@@ -83,7 +83,8 @@ impl Client {
 
     /// Sends a request and returns the response, with any status.
     pub(crate) async fn post(&self, post: &Post) -> Result<Answer, Failure> {
-        let (url, origin) = (self.connector.url(&post.endpoint)?, post.endpoint.origin());
+        let url = self.connector.url(&post.endpoint)?;
+        let origin = post.endpoint.origin();
         let mut request = https::post(url, post.headers.clone(), post.body.clone());
         // HTTP/2 leaves `Connection` out.
         request.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));

@@ -108,7 +108,8 @@ impl Connector {
 
     /// Prefers the direct path, because a variable may be meant for other programs.
     async fn direct_or_through(&self, hop: &Hop, url: &Uri) -> Result<Tls, Failure> {
-        let (mut direct, proxied) = (pin!(self.direct(url)), pin!(self.through(hop, url)));
+        let mut direct = pin!(self.direct(url));
+        let proxied = pin!(self.through(hop, url));
         let first = match timeout(HEAD_START, &mut direct).await {
             Ok(result) => Either::Left((result, proxied)),
             Err(_) => select(direct, proxied).await,
@@ -280,7 +281,8 @@ impl Service<Uri> for Connector {
     }
 
     fn call(&mut self, url: Uri) -> Self::Future {
-        let (connector, hop) = (self.clone(), Proxy::hop_to(&url));
+        let connector = self.clone();
+        let hop = Proxy::hop_to(&url);
         Box::pin(async move {
             let connected = timeout(CONNECT_TIME, Box::pin(connector.connect(&url, hop.as_ref()))).await;
             connected.unwrap_or_else(|_| Err(Failure::Later(late(&url, "no connection in time"))))

@@ -116,7 +116,9 @@ mod tests {
     #[tokio::test]
     async fn a_foreign_certificate_names_the_setting() {
         let start = || Server::start(rove_push_fakes::Http::Any, |_, _| http::Response::new("7".to_owned()));
-        let (trusted, other, file) = (start().await, start().await, tempfile::NamedTempFile::new().unwrap());
+        let trusted = start().await;
+        let other = start().await;
+        let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), trusted.certificate()).unwrap();
         let error = Documents::new(Some(file.path())).unwrap().json::<u8>(&other.url()).await.unwrap_err();
         assert!(error.to_string().contains("add it to oidc.ca"), "{error}");
@@ -127,7 +129,8 @@ mod tests {
         let server = Server::start(rove_push_fakes::Http::Any, |_, _| http::Response::new("7".to_owned())).await;
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), server.certificate()).unwrap();
-        let (documents, url) = (Documents::new(Some(file.path())).unwrap(), server.url());
+        let documents = Documents::new(Some(file.path())).unwrap();
+        let url = server.url();
         assert_eq!(documents.json::<u8>(&url).await.unwrap(), 7);
         for (fault, reason) in [(Fault::EndlessBody, "more than"), (Fault::Redirect(url.clone()), "status 307")] {
             server.next(fault);

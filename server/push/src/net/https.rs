@@ -45,7 +45,8 @@ impl Https {
         if !is_proxy_page(response.status(), response.headers()) {
             return Ok(response);
         }
-        let (status, target) = (response.status(), authority(request.uri()));
+        let status = response.status();
+        let target = authority(request.uri());
         let why = Proxy::hop_to(request.uri())
             .map_or_else(|| format!("a proxy answers {status} for {target}"), |hop| hop.refusal(status, &target));
         Err(Unanswered { failure: Failure::Later(why), is_broken: false })

@@ -55,7 +55,9 @@ impl Lane {
         };
         let schedule = Schedule::new(limits.queue, limits.requests, widest);
         let jobs = Mutex::new(Some(Jobs { schedule, pauses: Pauses::new(limits.queue, limits.first_retry) }));
-        let (changed, counters, logged) = (Notify::new(), Counters::default(), Mutex::default());
+        let changed = Notify::new();
+        let counters = Counters::default();
+        let logged = Mutex::default();
         Self { service, gateway, limits, jobs, numbers: AtomicU64::new(0), changed, counters, logged }
     }
 

@@ -88,7 +88,8 @@ impl Sender {
     /// Starts a lane for each configured service on the current tokio runtime. The lanes stop when
     /// `stop` is cancelled.
     pub fn start(gateways: &Gateways, limits: &Limits, stop: &CancellationToken) -> Self {
-        let (stop, tasks) = (stop.child_token(), TaskTracker::new());
+        let stop = stop.child_token();
+        let tasks = TaskTracker::new();
         let mut lanes = BTreeMap::new();
         for (&service, gateway) in gateways.all() {
             let lane = Arc::new(Lane::new(service, gateway.clone(), limits.clone()));

@@ -43,7 +43,8 @@ async fn the_app_can_replace_the_text_of_a_notification() {
 
 #[tokio::test]
 async fn a_second_app_gets_pushes_only_if_more_topics_names_it() {
-    let (service, dir) = (Apns::start().await, tempfile::tempdir().unwrap());
+    let service = Apns::start().await;
+    let dir = tempfile::tempdir().unwrap();
     for (more, is_delivered) in [(service.topic(), true), ("org.example.third", false)] {
         let topics = format!("'org.example.first'\nmore_topics = ['{more}']");
         let section = service.section(dir.path()).replace(&format!("{:?}", service.topic()), &topics);
@@ -132,7 +133,8 @@ async fn a_burst_respects_the_one_stream_of_a_new_connection() {
     let service = Apns::start().await;
     let dir = tempfile::tempdir().unwrap();
     let sender = start(&[service.section(dir.path())], &hasty());
-    let (target, message) = (target(&service, &service.register()), message());
+    let target = target(&service, &service.register());
+    let message = message();
     let outcomes = futures::future::join_all((0..32).map(|_| sender.attempt(&target, &message))).await;
     assert_eq!(outcomes, vec![Ok(Outcome::Delivered); 32]);
     assert_eq!(service.server.connections(), 1);

@@ -6,7 +6,8 @@ use crate::parse;
 /// Returns the sections of a valid configuration. Writes their files to `dir`.
 async fn good(dir: &tempfile::TempDir) -> String {
     std::fs::write(dir.path().join("push.pem"), PushKey::generate().unwrap()).unwrap();
-    let (apns, fcm) = (Apns::start().await.section(dir.path()), Fcm::start().await.section(dir.path()));
+    let apns = Apns::start().await.section(dir.path());
+    let fcm = Fcm::start().await.section(dir.path());
     let web = "[push.web]\ncontact = \"mailto:admin@chat.example\"\n";
     format!("[push]\nkey_file = \"push.pem\"\nallow = []\n{web}{apns}{fcm}[push.webhook]\nenabled = true\n")
 }

@@ -22,7 +22,8 @@ async fn scope(sender: &Sender, [own, other]: &[Target; 2]) -> Scope {
 
 #[tokio::test]
 async fn web_push_pauses_only_the_address() {
-    let (service, dir) = (WebPush::start(Http::Any).await, tempfile::tempdir().unwrap());
+    let service = WebPush::start(Http::Any).await;
+    let dir = tempfile::tempdir().unwrap();
     for (status, after) in [(429, "600"), (503, "600"), (429, "Fri, 31 Dec 2100 23:59:59 GMT")] {
         let sender = start(&[service.section(dir.path())], &hasty());
         let before = service.server.requests();
@@ -41,7 +42,8 @@ async fn apns_pauses_all_devices_only_for_the_provider_token() {
         (429, "TooManyProviderTokenUpdates", Scope::Service),
     ] {
         // One service would refuse the provider token of a second sender.
-        let (service, dir) = (Apns::start().await, tempfile::tempdir().unwrap());
+        let service = Apns::start().await;
+        let dir = tempfile::tempdir().unwrap();
         let target = |()| Target::apns(&service.register(), service.topic(), Environment::Production).unwrap();
         let sender = start(&[service.section(dir.path())], &hasty());
         service.server.next(refusal(status, "600", &json!({ "reason": reason })));
@@ -51,7 +53,8 @@ async fn apns_pauses_all_devices_only_for_the_provider_token() {
 
 #[tokio::test]
 async fn apns_gets_a_push_again_on_a_new_connection_if_the_old_one_was_at_fault() {
-    let (service, dir) = (Apns::start().await, tempfile::tempdir().unwrap());
+    let service = Apns::start().await;
+    let dir = tempfile::tempdir().unwrap();
     let target = Target::apns(&service.register(), service.topic(), Environment::Production).unwrap();
     let sender = start(&[service.section(dir.path())], &hasty());
     assert_eq!(push(&sender, &target, message()).await, Verdict::Delivered);
@@ -65,7 +68,8 @@ async fn apns_gets_a_push_again_on_a_new_connection_if_the_old_one_was_at_fault(
 
 #[tokio::test]
 async fn fcm_pauses_all_devices_only_for_the_project() {
-    let (service, dir) = (Fcm::start().await, tempfile::tempdir().unwrap());
+    let service = Fcm::start().await;
+    let dir = tempfile::tempdir().unwrap();
     let targets = [(); 2].map(|()| Target::fcm(&service.register()).unwrap());
     for (status, detail, expected) in [
         (429, json!({ "errorCode": "QUOTA_EXCEEDED" }), Scope::Address),
@@ -90,7 +94,8 @@ async fn fcm_pauses_all_devices_only_for_the_project() {
 
 #[tokio::test]
 async fn after_a_pause_only_the_newest_push_of_each_conversation_arrives() {
-    let (service, dir) = (WebPush::start(Http::Any).await, tempfile::tempdir().unwrap());
+    let service = WebPush::start(Http::Any).await;
+    let dir = tempfile::tempdir().unwrap();
     let limits = Limits { requests: 1, first_retry: Duration::from_millis(50), ..hasty() };
     let sender = start(&[service.section(dir.path())], &limits);
     let target = web_push::target(&service.subscribe());

@@ -52,7 +52,8 @@ async fn other_ports_are_refused() {
 
 #[tokio::test]
 async fn redirects_are_not_followed() {
-    let (receiver, other) = (Webhook::start(Http::Any).await, Webhook::start(Http::Any).await);
+    let receiver = Webhook::start(Http::Any).await;
+    let other = Webhook::start(Http::Any).await;
     let dir = tempfile::tempdir().unwrap();
     let sender = start(&[receiver.section(dir.path())], &hasty());
     let target = Target::webhook(&receiver.url(), receiver.secret()).unwrap();
@@ -92,7 +93,8 @@ async fn requests_are_retried_if_the_receiver_hangs_up_or_is_silent() {
 
 #[tokio::test]
 async fn an_untrusted_certificate_is_rejected() {
-    let (receiver, other) = (Webhook::start(Http::Any).await, Webhook::start(Http::Any).await);
+    let receiver = Webhook::start(Http::Any).await;
+    let other = Webhook::start(Http::Any).await;
     let dir = tempfile::tempdir().unwrap();
     // The section trusts only the certificate of the other receiver.
     let section =
@@ -121,7 +123,8 @@ async fn loopback_is_rejected_in_each_notation_that_a_url_parser_knows() {
 
 #[tokio::test]
 async fn a_failure_names_its_cause_and_not_the_path_of_the_url() {
-    let (receiver, other) = (Webhook::start(Http::Any).await, Webhook::start(Http::Any).await);
+    let receiver = Webhook::start(Http::Any).await;
+    let other = Webhook::start(Http::Any).await;
     let dir = tempfile::tempdir().unwrap();
     // The section allows both ports, and trusts only the first certificate.
     let ports = format!("ports = [{}, ", other.server.port());

@@ -77,7 +77,8 @@ async fn the_hook_can_withdraw_an_excerpt_and_keep_the_push() {
 
 #[tokio::test]
 async fn a_silent_host_delays_no_other_host_or_service() {
-    let (silent, good) = (WebPush::start(Http::Any).await, WebPush::start(Http::Any).await);
+    let silent = WebPush::start(Http::Any).await;
+    let good = WebPush::start(Http::Any).await;
     let fcm = Fcm::start().await;
     let dir = tempfile::tempdir().unwrap();
     // One section for both services of WebPush: it trusts both certificates and allows both ports.

@@ -25,7 +25,8 @@ async fn a_browser_decrypts_messages_over_both_versions_of_http() {
         for _ in 0..2 {
             assert_eq!(push(&sender, &target(&subscription), message.clone()).await, Verdict::Delivered);
         }
-        let (first, second) = (service.pushes.next().await, service.pushes.next().await);
+        let first = service.pushes.next().await;
+        let second = service.pushes.next().await;
         assert_eq!(first.endpoint, subscription.endpoint);
         assert_eq!((first.ttl, first.urgency.as_deref()), (600, Some("high")));
         assert!(first.topic.is_some() && first.topic == second.topic);

@@ -160,7 +160,8 @@ async fn prove(order: &mut Order) -> Result<(), Error> {
 
 /// Returns the names whose check has failed, with the reasons. `None` if there are none.
 async fn failed_challenges(order: &mut Order) -> Option<Failure> {
-    let (mut refused, mut reasons) = (Names::new(), Vec::new());
+    let mut refused = Names::new();
+    let mut reasons = Vec::new();
     let mut authorizations = order.authorizations();
     while let Some(authorization) = authorizations.next().await {
         let mut authorization = authorization.ok()?;
@@ -244,7 +245,8 @@ impl Client {
 
 impl HttpClient for Client {
     fn request(&self, request: http::Request<BodyWrapper<Bytes>>) -> BoxFuture<'static, Result<BytesResponse, Error>> {
-        let (client, url) = (self.http.clone(), request.uri().clone());
+        let client = self.http.clone();
+        let url = request.uri().clone();
         let hop = if self.is_direct { None } else { Proxy::hop_to(&url) };
         Box::pin(async move {
             let (head, body) = request.into_parts();

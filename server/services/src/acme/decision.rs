@@ -80,7 +80,9 @@ pub(super) fn decide(
     let part_of_life = |part: u64| held.map_or(u64::MAX, |held| (held.validity.life() / part).max(1));
     // A revoked certificate locks apps out, so its renewal waits only for a node that is starting.
     let grace = if held.is_some_and(|held| held.is_replaced) { FIRST_PAUSE } else { GRACE.min(part_of_life(12)) };
-    let (mut wanted, mut awaited, mut is_complete) = (Names::new(), None, true);
+    let mut wanted = Names::new();
+    let mut awaited = None;
+    let mut is_complete = true;
     for (node, member) in members {
         match member {
             Member::Present { names, .. } => wanted.extend(names.iter().cloned()),
@@ -207,7 +209,8 @@ mod tests {
     #[test]
     fn pauses_grow_up_to_a_limit_that_suits_the_life() {
         assert_eq!([0, 1, 2, 3, 4, 5, 99].map(pause_after), [5, 5, 20, 80, 320, 1_280, LONGEST_PAUSE]);
-        let (members, last) = ([present("a b")], failed("a b", 99));
+        let members = [present("a b")];
+        let last = failed("a b", 99);
         for (held, pause) in [(None, LONGEST_PAUSE), (Some(held("a", 6)), 3 * 3_600)] {
             assert_eq!(step(1, &members, held.as_ref(), Some(&last), pause - 1), Step::Pause);
             assert_eq!(step(1, &members, held.as_ref(), Some(&last), pause), Step::Order(names("a b")));
@@ -216,7 +219,8 @@ mod tests {
 
     #[test]
     fn a_pause_binds_the_next_node_but_not_other_names() {
-        let (dead, last) = (Member::Silent { seconds: GRACE }, failed("b", 99));
+        let dead = Member::Silent { seconds: GRACE };
+        let last = failed("b", 99);
         assert_eq!(step(2, &[dead.clone(), present("b")], None, Some(&last), GRACE), Step::Pause);
         assert_eq!(step(2, &[dead, present("b c")], None, Some(&last), GRACE), Step::Order(names("b c")));
     }
@@ -224,7 +228,8 @@ mod tests {
     #[test]
     fn a_running_attempt_is_awaited_while_its_node_answers() {
         let last = Attempt { node: NodeId(2), running: true, ..failed("a", 1) };
-        let (both, order) = ([present("a"), present("a")], Step::Order(names("a")));
+        let both = [present("a"), present("a")];
+        let order = Step::Order(names("a"));
         assert_eq!(step(1, &both, None, Some(&last), ATTEMPT_WITHIN - 1), Step::Pause);
         assert_eq!(step(1, &both, None, Some(&last), ATTEMPT_WITHIN), order);
         assert_eq!(step(1, &[present("a"), Member::Silent { seconds: GRACE }], None, Some(&last), FIRST_PAUSE), order);

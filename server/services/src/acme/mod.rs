@@ -215,7 +215,8 @@ impl Acme {
     }
 
     async fn renew(&self, node: &Node, mut peers: Peers, expiry: &Expiry) {
-        let (mut saved, mut cannot_save) = (self.state.lock().record.clone(), false);
+        let mut saved = self.state.lock().record.clone();
+        let mut cannot_save = false;
         loop {
             self.state.lock().may_order = node.is_ready() && !node.is_clock_far();
             let members = self.exchange(&mut peers).await;
@@ -339,7 +340,8 @@ impl Acme {
     fn adopt(&self, state: &mut State, issued: Issued) -> Result<(), String> {
         let identity = self.served.issue(&issued.chain).map_err(|error| error.to_string())?;
         state.record.issued = Some(issued);
-        let (names, expires) = (Vec::from_iter(identity.names()).join(", "), identity.validity().until);
+        let names = Vec::from_iter(identity.names()).join(", ");
+        let expires = identity.validity().until;
         tracing::info!(names, expires, "a certificate from the ACME authority is in use");
         Ok(())
     }
@@ -402,14 +404,16 @@ impl Acme {
         let authority = Authority::open(&section, &self.data_dir.join(ACCOUNT)).await?;
         self.change_attempt(|attempt| attempt.thumbprint = Some(authority.thumbprint().to_owned()));
         self.exchange(peers).await;
-        let (mut names, mut reasons) = (wanted.clone(), Vec::new());
+        let mut names = wanted.clone();
+        let mut reasons = Vec::new();
         let chain = loop {
             let failure = match authority.order(&names, &self.served.configured()).await {
                 Ok(chain) => break chain,
                 Err(failure) => failure,
             };
             reasons.push(failure.reason);
-            let (before, held) = (names.len(), self.held(&self.state.lock()));
+            let before = names.len();
+            let held = self.held(&self.state.lock());
             names.retain(|name| !failure.refused.contains(name));
             if names.len() == before
                 || !decision::settles_for(&names, &wanted, held.as_ref(), self.state.lock().earliest)

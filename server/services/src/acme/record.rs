@@ -59,7 +59,8 @@ pub(super) struct Attempt {
 
 impl Default for Attempt {
     fn default() -> Self {
-        let (node, names) = (NodeId(0), Names::new());
+        let node = NodeId(0);
+        let names = Names::new();
         Self { stamp: 0, node, at: 0, running: false, failures: 0, names, error: None, thumbprint: None }
     }
 }
@@ -125,7 +126,8 @@ pub(super) fn read<T: DeserializeOwned>(file: &Path) -> Option<T> {
 
 /// Replaces a file in one step. Only this user can read it.
 pub(super) async fn write(file: &Path, value: &(impl Serialize + Sync)) -> Result<(), String> {
-    let (path, bytes) = (file.to_owned(), serde_json::to_vec_pretty(value));
+    let path = file.to_owned();
+    let bytes = serde_json::to_vec_pretty(value);
     let written = tokio::task::spawn_blocking(move || {
         if let Some(dir) = path.parent() {
             DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
@@ -173,8 +175,8 @@ mod tests {
     #[tokio::test]
     async fn a_record_reads_back_and_a_damaged_one_counts_as_missing() {
         let dir = tempfile::tempdir().unwrap();
-        let (file, record) =
-            (dir.path().join("acme/a.json"), Record { issued: None, attempt: Some(attempt(1, 2)), replace: 3 });
+        let file = dir.path().join("acme/a.json");
+        let record = Record { issued: None, attempt: Some(attempt(1, 2)), replace: 3 };
         write(&file, &record).await.unwrap();
         assert_eq!(read(&file), Some(record));
         fs::write(&file, "{\"issued").unwrap();

@@ -93,7 +93,8 @@ mod tests {
         for _ in 0..CONNECTIONS {
             silent.push(TcpStream::connect(address).await.unwrap());
         }
-        let (mut stream, mut answer) = (TcpStream::connect(address).await.unwrap(), String::new());
+        let mut stream = TcpStream::connect(address).await.unwrap();
+        let mut answer = String::new();
         stream.write_all(format!("GET {PATH}a-Z_9 HTTP/1.1\r\nhost: a\r\n\r\n").as_bytes()).await.unwrap();
         stream.read_to_string(&mut answer).await.unwrap();
         assert!(answer.starts_with("HTTP/1.1 200") && answer.ends_with("\r\n\r\na-Z_9.print"), "{answer}");

@@ -70,7 +70,8 @@ impl Checks {
             return Ok(None);
         }
         let Ok(post) = Post::decode_body(post.clone()) else { return Ok(None) };
-        let (node, partition) = (self.node_for(actor.account), self.node.partition_of(conversation));
+        let node = self.node_for(actor.account);
+        let partition = self.node.partition_of(conversation);
         let row = found(node.read(move |state| read::conversation(state, partition, conversation)).await)?;
         let applies = |backend: &AccountId| self.is_on(*backend) && needs_verdict(*backend, actor.account, &post);
         let backend = row.and_then(|row| row.backend()).filter(applies);
@@ -79,9 +80,12 @@ impl Checks {
 
     /// Returns the verdict about a post. Every error is temporary.
     pub async fn ask(&self, question: Question) -> Result<Judgement, ErrorCode> {
-        let (began, backend, author) = (Instant::now(), question.backend, question.actor.account);
+        let began = Instant::now();
+        let backend = question.backend;
+        let author = question.actor.account;
         let Question { conversation, writer, post: Post { post_no, .. }, .. } = question;
-        let (node, partition) = (self.node_for(author), self.node.partition_of(conversation));
+        let node = self.node_for(author);
+        let partition = self.node.partition_of(conversation);
         let read = node.read_both(move |state, directory| {
             let rows = question.read(state, partition).map_err(drop)?;
             rows.map(|rows| Request::read(directory, question, &rows).map_err(drop)).transpose()
@@ -112,7 +116,8 @@ impl Checks {
     async fn call(&self, backend: AccountId, Request { bot, body, post, .. }: Request) -> Result<Judgement, ErrorCode> {
         // If the check was just switched off, the repeat of the post needs none.
         let hook = self.hooks.get(backend, HookKind::Check).ok_or(ErrorCode::Unavailable)?;
-        let (stats, began) = (self.node.stats(), Instant::now());
+        let stats = self.node.stats();
+        let began = Instant::now();
         let _open = Counted::new(&stats.check_calls);
         let answer = async { exchange::judgement(&self.hooks.call(&hook, body?, ANSWER_WITHIN).await?, &post) }.await;
         stats.check_call_duration_seconds.observe(began.elapsed());

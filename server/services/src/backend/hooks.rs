@@ -43,7 +43,8 @@ impl Hooks {
             HookKind::Check => Traffic::Urgent,
             HookKind::Events => Traffic::Bulk,
         };
-        let ((caller, _), target) = (self.means()?, self.open(hook)?);
+        let (caller, _) = self.means()?;
+        let target = self.open(hook)?;
         caller.call(&target, body, traffic, within).await
     }
 

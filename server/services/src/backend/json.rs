@@ -156,7 +156,8 @@ pub struct Content {
 
 impl Content {
     pub fn of(conversation: ConversationId, event: &Event, people: &People) -> Self {
-        let (text, extensions) = (readable::text(event), &event.extensions);
+        let text = readable::text(event);
+        let extensions = &event.extensions;
         let is_opaque = text.is_none() && event.kind.is_posted() && !event.body.is_empty() && !is_ciphertext(event);
         let (data_type, json) = extensions.data().map(|data| (data.data_type, data.json)).unzip();
         let is_replaced = extensions.has(PostExtension::Replaced);

@@ -85,7 +85,9 @@ fn duties(node: &Node) -> Vec<(HookRow, PartitionId)> {
 }
 
 async fn supervise(node: &Node, hooks: &Hooks) {
-    let (mut leaders, mut rows, mut tasks) = (node.leaders(), node.hooks(), JoinSet::new());
+    let mut leaders = node.leaders();
+    let mut rows = node.hooks();
+    let mut tasks = JoinSet::new();
     let mut running = BTreeMap::<(AccountId, PartitionId), AbortHandle>::new();
     loop {
         let mut former = std::mem::take(&mut running);
@@ -117,7 +119,8 @@ async fn serve(node: Node, hooks: Hooks, hook: HookRow, partition: PartitionId) 
         }
         sleep(RETRY).await;
     };
-    let (arrivals, rows) = (node.listed_events(backend, Some(partition)), node.hooks());
+    let arrivals = node.listed_events(backend, Some(partition));
+    let rows = node.hooks();
     let began = Instant::now();
     let mut task = Task {
         node,
@@ -160,7 +163,8 @@ async fn measure(node: &Node) {
 }
 
 async fn measure_once(node: &Node) -> Result<(), EventsError> {
-    let (mut waiting, mut oldest_ms) = (0, u64::MAX);
+    let mut waiting = 0;
+    let mut oldest_ms = u64::MAX;
     for (hook, partition) in duties(node) {
         if is_active(node, hook.backend).await? {
             let lag = lag(node, &hook, partition).await?;
@@ -267,8 +271,12 @@ impl Task {
 
     /// Makes one call. `sent` has the row of each event of the batch.
     async fn send(&mut self, batch: &EventBatch, due: &Due, sent: &[Listed]) -> Result<(), EventsError> {
-        let (backend, partition, body) = (self.backend, self.partition, serde_json::to_string(batch)?);
-        let (events, bytes, stats) = (batch.events.len(), body.len(), self.node.stats());
+        let backend = self.backend;
+        let partition = self.partition;
+        let body = serde_json::to_string(batch)?;
+        let events = batch.events.len();
+        let bytes = body.len();
+        let stats = self.node.stats();
         let reply = match self.hooks.get(backend, HookKind::Events) {
             Some(hook) if is_active(&self.node, backend).await? => {
                 self.hooks.call(&hook, body, WITHIN).await.map_err(|error| error.to_string())

@@ -113,7 +113,9 @@ impl Client {
         path: Path,
         request: impl Fn(Arc<dyn ObjectStore>, Path) -> F + Send + Sync + 'static,
     ) -> Task<T> {
-        let (objects, patience, passing) = (self.objects.clone(), self.patience.clone(), self.passing());
+        let objects = self.objects.clone();
+        let patience = self.patience.clone();
+        let passing = self.passing();
         AbortOnDropHandle::new(self.runtime.spawn(async move {
             let attempt = |limit| {
                 let answer = timeout(limit, request(objects.clone(), path.clone()));
@@ -131,7 +133,8 @@ impl Client {
             if kinds.any(|kind| matches!(kind, io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)) {
                 return BackupError::Full(format!("{}: the disk is full", self.url));
             }
-            let (url, why) = (self.url(), error.to_string());
+            let url = self.url();
+            let why = error.to_string();
             if let Some(answer) = full_answer(&why) {
                 return BackupError::Full(format!("{url}: the bucket is full ({answer:.200})"));
             }
@@ -183,7 +186,8 @@ impl Store for Client {
     }
 
     fn begin_put(&self, name: &str, bytes: Vec<u8>) -> Result<(), BackupError> {
-        let (mut puts, bytes) = (self.puts.borrow_mut(), PutPayload::from(bytes));
+        let mut puts = self.puts.borrow_mut();
+        let bytes = PutPayload::from(bytes);
         if puts.len() >= self.in_flight() {
             puts.pop_front().map_or(Ok(()), |oldest| self.join(oldest))?;
         }
@@ -229,7 +233,8 @@ impl Store for Client {
             self.begin(self.path(name), |objects, path| async move { if_found(objects.delete(&path).await) })
         });
         self.wait(async {
-            let (mut answers, mut done) = (futures::stream::iter(deletions).buffered(self.in_flight()), 0);
+            let mut answers = futures::stream::iter(deletions).buffered(self.in_flight());
+            let mut done = 0;
             while let Ok(Some(answer)) = timeout(until.saturating_sub(self.now()), answers.next()).await {
                 if let Err(error) = answer.ok()?? {
                     return Some(Err(error));

@@ -82,7 +82,8 @@ impl Founding {
     ) -> Result<Vec<String>, BackupError> {
         let read = |name| std::fs::read_to_string(ca.join(name)).map_err(BackupError::file(ca));
         let [certificate, ca_key, cluster] = AUTHORITY.map(read);
-        let (authority, address) = ([certificate?, ca_key?, cluster?], address.to_owned());
+        let authority = [certificate?, ca_key?, cluster?];
+        let address = address.to_owned();
         let first = First { backup: entry.number, backup_ms: entry.time_ms, restored_ms, journal, address, authority };
         let token = |node: u8| {
             let theirs = Self { node: NodeId(node.into()), first: Some(first.clone()), ..*self };
@@ -122,7 +123,9 @@ mod tests {
 
     #[test]
     fn a_token_gives_the_same_map_and_opens_only_whole_and_with_its_key() {
-        let (dir, key, first) = (tempfile::tempdir().unwrap(), Key::generate(), Founding::first_of(4));
+        let dir = tempfile::tempdir().unwrap();
+        let key = Key::generate();
+        let first = Founding::first_of(4);
         first.write_authority(dir.path(), "chat").unwrap();
         let tokens = first.tokens(&key, (Entry { number: 7, time_ms: 8 }, 9, None), ("one:7684", dir.path())).unwrap();
         let others: Vec<_> = tokens.iter().map(|token| Founding::from_token(token, &key).unwrap()).collect();

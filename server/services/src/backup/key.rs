@@ -217,7 +217,8 @@ mod tests {
 
     #[test]
     fn an_object_opens_only_unchanged_with_its_key_and_its_name() {
-        let (key, content) = (Key::generate(), b"a secret ".repeat(4));
+        let key = Key::generate();
+        let content = b"a secret ".repeat(4);
         for compress in [false, true] {
             let sealed = key.seal("one", &content, compress);
             assert_eq!(key.open("one", sealed.clone()), Some(content.clone()));
@@ -235,7 +236,8 @@ mod tests {
     #[test]
     fn a_key_file_survives_an_editor_and_is_never_overwritten() {
         let dir = tempfile::tempdir().unwrap();
-        let (path, key) = (dir.path().join("backup.key"), Key::generate());
+        let path = dir.path().join("backup.key");
+        let key = Key::generate();
         key.write(&path).unwrap();
         assert!(Key::generate().write(&path).is_err());
         let text = fs::read_to_string(&path).unwrap();

@@ -44,7 +44,8 @@ impl Remembered {
 
     /// Makes a change, durably. Blocks on the disk.
     pub(super) fn change(&self, change: impl FnOnce(&mut Memory)) -> std::io::Result<()> {
-        let (file, mut memory) = (self.file.lock(), self.get());
+        let file = self.file.lock();
+        let mut memory = self.get();
         change(&mut memory);
         if memory != self.get() {
             file.iter().try_for_each(|file| file.write(&memory))?;

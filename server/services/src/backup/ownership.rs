@@ -31,8 +31,8 @@ pub struct Claimant<'a> {
 impl<'a> Claimant<'a> {
     pub fn new(section: &BackupSection, data_dir: &Path, memory: &'a Remembered) -> Self {
         let dir = data_dir.canonicalize().or_else(|_| std::path::absolute(data_dir)).unwrap_or_default();
-        let (host, machine) =
-            (rove_server_node::tls::host_name().unwrap_or_default(), std::fs::read("/etc/machine-id"));
+        let host = rove_server_node::tls::host_name().unwrap_or_default();
+        let machine = std::fs::read("/etc/machine-id");
         let site = [host.as_bytes(), &machine.unwrap_or_default(), dir.as_os_str().as_bytes()].concat();
         Self { owner: Owner::of(section), site: xxhash_rust::xxh3::xxh3_64(&site), memory }
     }
@@ -44,7 +44,8 @@ impl<'a> Claimant<'a> {
 
     /// Returns the header, if it lets this node write.
     pub(super) fn own_header(&self, repository: &Repository) -> Result<Header, BackupError> {
-        let (header, url) = (repository.header()?, repository.url());
+        let header = repository.header()?;
+        let url = repository.url();
         if header.owner != self.owner {
             return Err(BackupError::OtherOwner { url, node: header.owner.node });
         }
@@ -101,7 +102,9 @@ impl<'a> Claimant<'a> {
     /// Makes this node the owner. Without `force`, the backups must be of its data, and no other
     /// cluster may still write them.
     pub fn take(&self, repository: &Repository, force: bool, now_ms: u64) -> Result<(), BackupError> {
-        let (key, owner, data) = (repository.key.fingerprint(), self.owner.clone(), self.memory.get().data);
+        let key = repository.key.fingerprint();
+        let owner = self.owner.clone();
+        let data = self.memory.get().data;
         let own = Header { key, owner, since_ms: now_ms, data, site: Some(self.site), turn: None };
         let header = match repository.header() {
             Err(BackupError::NoRepository(_)) if repository.backups()?.is_empty() => {

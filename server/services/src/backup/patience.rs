@@ -79,7 +79,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_request_that_hangs_gets_longer_limits_for_minutes() {
-        let (patience, mut limits) = (Patience::long(CancellationToken::new(), |_| {}), Vec::new());
+        let patience = Patience::long(CancellationToken::new(), |_| {});
+        let mut limits = Vec::new();
         let hang = |limit: Duration| {
             limits.push(limit.as_secs());
             std::future::ready(None::<Result<(), String>>)

@@ -82,7 +82,8 @@ impl Turn<'_> {
     /// Returns the objects that no backup of the catalog needs.
     fn unused(&mut self) -> Result<BTreeSet<ObjectId>, BackupError> {
         let repository = self.repository;
-        let (mut unused, mut lists) = (self.objects.take().map_or_else(|| repository.objects(), Ok)?, HashSet::new());
+        let mut unused = self.objects.take().map_or_else(|| repository.objects(), Ok)?;
+        let mut lists = HashSet::new();
         let mut keep = |entry: &Entry| -> Result<(), BackupError> {
             let manifest = repository.manifest(*entry)?;
             manifest.chunks().for_each(|id| _ = unused.remove(&id));

@@ -350,7 +350,8 @@ mod tests {
             Patience::short(tokio_util::sync::CancellationToken::new()),
         )
         .unwrap();
-        let (key, owner) = (repository.key.fingerprint(), Owner { node: 1, id: "one".to_owned() });
+        let key = repository.key.fingerprint();
+        let owner = Owner { node: 1, id: "one".to_owned() };
         repository.put_header(&Header { key, owner, since_ms: 2, data: 3, site: Some(4), turn: Some(5) }).unwrap();
         (dir, repository)
     }

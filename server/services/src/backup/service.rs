@@ -78,9 +78,11 @@ impl Backups {
             ends_journal: CancellationToken::new(),
             waiting: None,
         };
-        let (data_dir, memory) = (config.data_dir.clone(), Remembered::read(&config.data_dir));
+        let data_dir = config.data_dir.clone();
+        let memory = Remembered::read(&config.data_dir);
         let (sender, receiver) = mpsc::channel(OWNERS);
-        let (owners, state) = ((sender, Mutex::new(Some(receiver))), Mutex::new(state));
+        let owners = (sender, Mutex::new(Some(receiver)));
+        let state = Mutex::new(state);
         Arc::new(Self { node, media, transport, owners, data_dir, memory, state, changed: Notify::new() })
     }
 
@@ -93,7 +95,9 @@ impl Backups {
         let Some(mut owners) = self.owners.1.lock().take() else { return };
         let owners = futures::stream::poll_fn(|context| owners.poll_recv(context)).take_until(stop.cancelled());
         let serve = |pipe| {
-            let (this, until, runtime) = (self.clone(), stop.clone(), Handle::current());
+            let this = self.clone();
+            let until = stop.clone();
+            let runtime = Handle::current();
             let served = blocking(stop, move || {
                 cutters::serve(&this.source(runtime, &until), this.node.stores(), pipe);
                 Ok(())
@@ -265,7 +269,8 @@ impl Backups {
     async fn answer_questions(self: &Arc<Self>, stop: &CancellationToken) {
         loop {
             if let Some(section) = self.section() {
-                let (this, patience) = (self.clone(), Patience::short(stop.clone()));
+                let this = self.clone();
+                let patience = Patience::short(stop.clone());
                 // The backups themselves report the errors of the store.
                 _ = blocking(stop, move || {
                     let repository = Repository::unchecked(&section, patience)?;
@@ -297,7 +302,8 @@ impl Backups {
     /// Writes the journal until `ends` is cancelled, or the repository has to be opened again.
     async fn write_journal(self: &Arc<Self>, section: BackupSection, ends: CancellationToken) {
         let report = {
-            let (this, ends) = (self.clone(), ends.clone());
+            let this = self.clone();
+            let ends = ends.clone();
             move |new: JournalState| {
                 let mut state = this.state.lock();
                 if ends.is_cancelled() {
@@ -314,7 +320,9 @@ impl Backups {
         let requests = CancellationToken::new();
         let told = report.clone();
         let patience = Patience::long(requests.clone(), move |why| told(JournalState::Failed(why.to_owned())));
-        let (this, until, runtime) = (self.clone(), ends.clone(), Handle::current());
+        let this = self.clone();
+        let until = ends.clone();
+        let runtime = Handle::current();
         let writing = blocking(&ends, move || {
             let repository = Repository::unchecked(&section, patience)
                 .inspect_err(|error| report(JournalState::Failed(error.to_string())))?;
@@ -356,7 +364,8 @@ impl Backups {
             }
             let mut wait = LOOK_EVERY;
             if let Some(schedule) = &mut known {
-                let (every_ms, now) = (schedule.section.every_s * 1_000, self.node.now_ms());
+                let every_ms = schedule.section.every_s * 1_000;
+                let now = self.node.now_ms();
                 let left = due_ms(schedule.last_ms, schedule.failed_ms, every_ms, now).saturating_sub(now);
                 if request.is_some() || (left == 0 && self.node.is_ready()) {
                     let result = self.run(config, &schedule.section, request.unwrap_or_default(), stop).await;
@@ -375,7 +384,9 @@ impl Backups {
     async fn inspect(self: &Arc<Self>, section: Option<&BackupSection>, stop: &CancellationToken) -> Option<Schedule> {
         self.set_newest(None);
         let section = section?.clone();
-        let (this, of, patience) = (self.clone(), section.clone(), Patience::short(stop.clone()));
+        let this = self.clone();
+        let of = section.clone();
+        let patience = Patience::short(stop.clone());
         let found = blocking(stop, move || {
             let repository = Repository::of(&of, patience)?;
             let claimant = Claimant::new(&of, &this.data_dir, &this.memory);
@@ -408,7 +419,10 @@ impl Backups {
         request: Request,
         stop: &CancellationToken,
     ) -> Result<Summary, BackupError> {
-        let (this, section, stop, runtime) = (self.clone(), section.clone(), stop.clone(), Handle::current());
+        let this = self.clone();
+        let section = section.clone();
+        let stop = stop.clone();
+        let runtime = Handle::current();
         self.state.lock().status.running =
             Some(Progress { step: "listing the objects".to_owned(), ..Progress::default() });
         let told = self.clone();

@@ -94,7 +94,8 @@ impl Target {
             self.created.extend(new.into_iter().rev());
             fs::create_dir_all(folder).map_err(BackupError::file(folder))?;
         }
-        let (dir, path) = (self.dir.clone(), self.dir.join(UNFINISHED));
+        let dir = self.dir.clone();
+        let path = self.dir.join(UNFINISHED);
         let failed = BackupError::file(&dir);
         let file = File::options().create(true).truncate(false).write(true).open(&path).map_err(&failed)?;
         match file.try_lock() {
@@ -108,8 +109,8 @@ impl Target {
             return Err(BackupError::TargetNotEmpty(dir.clone()));
         }
         self.unfinished = Some(file);
-        let (text, start) =
-            (fs::read_to_string(&path).unwrap_or_default(), format!("{}{repository}/", self.first_line));
+        let text = fs::read_to_string(&path).unwrap_or_default();
+        let start = format!("{}{repository}/", self.first_line);
         let earlier = text.lines().next().and_then(|line| line.strip_prefix(&start));
         self.continues = earlier.is_some_and(|earlier| earlier <= backup);
         let is_kept =
@@ -142,7 +143,8 @@ impl Target {
 
     /// Checks the configuration, and makes the directory that of a node.
     pub(super) fn finish(mut self, config: &str) -> Result<(), BackupError> {
-        let (path, dir) = (self.dir.join(UNFINISHED), self.dir.clone());
+        let path = self.dir.join(UNFINISHED);
+        let dir = self.dir.clone();
         self.write_unfinished(config).map_err(BackupError::file(&path))?;
         Source { file: Some(path.clone()), ..Source::default() }.load().map_err(BackupError::restore)?;
         kill::step();

@@ -60,7 +60,8 @@ impl<'a> Turn<'a> {
             ask_owner(repository)?;
             header = node.own_header(repository)?;
         }
-        let (turn, id) = (rand::random(), NodeId(node.owner.node));
+        let turn = rand::random();
+        let id = NodeId(node.owner.node);
         let remembered = node.memory.change(|memory| memory.change(id, |own| own.add_turn(turn, header.turn)));
         remembered.map_err(BackupError::Memory)?;
         let next = Header { data: node.memory.get().data, site: Some(node.site), turn: Some(turn), ..header.clone() };
@@ -73,7 +74,8 @@ impl<'a> Turn<'a> {
             }
             repository.store.wait_a_beat()?;
         }
-        let (stored, listed) = (repository.catalog()?, repository.listed()?);
+        let stored = repository.catalog()?;
+        let listed = repository.listed()?;
         let mut is_guess = stored.is_none();
         let mut catalog = match stored {
             Some(catalog) => catalog,
@@ -121,7 +123,8 @@ impl<'a> Turn<'a> {
     }
 
     pub(super) fn delete(&mut self, mut names: impl Iterator<Item = String>) -> Result<(), BackupError> {
-        let (mut waiting, mut idle) = (Vec::new(), 0);
+        let mut waiting = Vec::new();
+        let mut idle = 0;
         while idle < IDLE_LEASES {
             waiting.extend(names.by_ref().take(DELETED_AT_ONCE - waiting.len()));
             if waiting.is_empty() {

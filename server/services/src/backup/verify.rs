@@ -52,7 +52,8 @@ pub fn verify(repository: &Repository, report: Report<'_>) -> Result<Verified, B
     if backups.is_empty() {
         return Err(BackupError::NoBackup(repository.url()));
     }
-    let (existing, progress) = (repository.objects()?, Progress::default());
+    let existing = repository.objects()?;
+    let progress = Progress::default();
     let (checked, lists, problems) = Default::default();
     let mut verifier = Verifier { repository, existing, checked, lists, problems, progress, report };
     let mut verified = Verified::default();

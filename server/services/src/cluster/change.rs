@@ -172,7 +172,8 @@ impl MapKeeper {
 
     fn next(&self, change: &Change, map: &MemberMap, stranger: Option<Stranger>) -> Result<MemberMap, ChangeRefused> {
         let node = NodeId(change.node);
-        let (there, address) = (map.present(node).is_some(), change.address.as_deref());
+        let there = map.present(node).is_some();
+        let address = change.address.as_deref();
         let next = match change.what {
             What::Add if there => Err(ChangeError::Member(node)),
             What::Add => {
@@ -221,7 +222,8 @@ pub(super) fn check(
     if change.what == What::Remove && map.present(node).is_some() {
         let left: Vec<_> = next.members().collect();
         let healthy = seen.iter().filter(|seen| seen.stays() && left.contains(&seen.node)).count();
-        let (left, needed) = (left.len(), left.len() / 2 + 1);
+        let needed = left.len() / 2 + 1;
+        let left = left.len();
         if healthy < needed {
             return Err(ChangeRefused::NoMajority { node, healthy, left, needed });
         }
@@ -344,7 +346,8 @@ mod tests {
 
     #[test]
     fn a_removal_must_leave_a_ready_majority() {
-        let (one, other) = (seen(1, "1", true), |healthy| seen(3, "1", healthy));
+        let one = seen(1, "1", true);
+        let other = |healthy| seen(3, "1", healthy);
         let removal = change(What::Remove, 2);
         assert_eq!(checked(&removal, true, &[one.clone(), seen(2, "1", true), other(true)]), Ok(()));
         assert_eq!(

@@ -162,7 +162,8 @@ impl Leaving {
     /// drains or stops. They may stay without limit. Call this regularly. Returns whether the
     /// reason has changed.
     pub fn set_trouble(&self, trouble: Option<Trouble>) -> bool {
-        let (why, mut is_new) = (trouble.map(Why::from), false);
+        let why = trouble.map(Why::from);
+        let mut is_new = false;
         self.wave.send_if_modified(|wave| {
             let before = wave.as_ref().map(|wave| wave.why);
             if before >= Some(Why::Drain) {

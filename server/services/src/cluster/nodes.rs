@@ -340,7 +340,8 @@ impl Nodes {
     }
 
     fn record(&self, peer: NodeId, report: Report, mut notes: Notes, asked: Instant) {
-        let (took, mut reports) = (asked.elapsed(), self.reports.lock());
+        let took = asked.elapsed();
+        let mut reports = self.reports.lock();
         // The query of an operator may overtake a regular one.
         if reports.get(&peer).is_some_and(|last| last.asked > asked) {
             return;
@@ -354,7 +355,8 @@ impl Nodes {
         if let Some(time_ms) = report.more.time_ms {
             self.node.clock().hear_votes(peer, time_ms, report.more.votes);
         }
-        let (pins, run) = (report.pins.clone(), report.run);
+        let pins = report.pins.clone();
+        let run = report.run;
         // The peer has read its clocks after about half of the round trip. If that took long,
         // because one of the processes was suspended, nothing follows for the clocks.
         let prompt = took < PROMPT;

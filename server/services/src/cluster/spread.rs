@@ -146,7 +146,8 @@ impl MapKeeper {
 
     /// Returns when the directory has accepted the change. The replicas follow later.
     pub async fn spread(&self, Spread { undo, force }: Spread, nodes: &Nodes) -> Result<SpreadStatus, ChangeRefused> {
-        let (map, node) = (self.map().ok_or(ChangeRefused::Alone)?, nodes.node());
+        let map = self.map().ok_or(ChangeRefused::Alone)?;
+        let node = nodes.node();
         let seen = nodes.seen_afresh().await;
         if map.spread != undo {
             return self.spread_status(nodes);
@@ -183,8 +184,8 @@ mod tests {
         let stores = (1..=4).map(|node| (NodeId(node.into()), StoreId([node; 16]))).collect();
         let map = MemberMap::founded(&stores, 1).with_spread(true).unwrap();
         let disk = |node| (node, Disk { spare: 0, histories: vec![(map.holding(node, PartitionId(1)).unwrap(), 0)] });
-        let (mut disks, voters) =
-            (Disks(map.members().map(disk).collect()), map.placement.of(PartitionId(1)).collect::<Vec<_>>());
+        let mut disks = Disks(map.members().map(disk).collect());
+        let voters = map.placement.of(PartitionId(1)).collect::<Vec<_>>();
         assert_eq!(warnings(&map, &disks, &[]), [""; 0]);
         let undone = warnings(&map.with_spread(false).unwrap(), &disks, &[]);
         assert_eq!(undone, ["the history is moving: 1 replica has still to copy the history (0 MiB)"]);

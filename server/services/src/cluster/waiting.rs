@@ -51,7 +51,8 @@ impl Waiting {
     /// Returns the metrics that exist before the replicas run. Their alerts then tell a node that
     /// waits from one that is down.
     pub fn metrics(&self) -> Response {
-        let (mut registry, connected) = (Registry::with_prefix("rove"), Family::<_, Gauge>::default());
+        let mut registry = Registry::with_prefix("rove");
+        let connected = Family::<_, Gauge>::default();
         for peer in self.0.get().map(|keeper| keeper.links()).unwrap_or_default() {
             connected.get_or_create(&[("peer", peer.node.0)]).set(peer.connected.into());
         }

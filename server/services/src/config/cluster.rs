@@ -151,7 +151,8 @@ impl ClusterSection {
         if self.keep_log_mib > 1 << 20 {
             return Err(wrong("cluster.keep_log_mib", &self.keep_log_mib, "the unit is MiB: use at most 1048576"));
         }
-        let (mut nodes, mut addresses) = (BTreeSet::new(), BTreeSet::new());
+        let mut nodes = BTreeSet::new();
+        let mut addresses = BTreeSet::new();
         for PeerEntry { node, address } in &self.peers {
             if *node == 0 || *node > registry::LARGEST_NODE {
                 return Err(wrong("cluster.peers.node", node, "use 1 to 4294967295"));

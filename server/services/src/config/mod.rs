@@ -357,7 +357,8 @@ impl Source {
             ConfigError::Parse { path, source: Box::new(source), hint }
         };
         let mut table: toml::Table = spelling::parse(text).map_err(wrong)?;
-        let (has_backup, lines) = (table.contains_key("backup"), backup::Lines::of(&table, &self.environment));
+        let has_backup = table.contains_key("backup");
+        let lines = backup::Lines::of(&table, &self.environment);
         // The variables may be those of the cluster that the rehearsal has copied.
         if table.get("rehearsal") != Some(&true.into()) {
             self.environment.merge(&mut table)?;

@@ -34,7 +34,8 @@ pub enum AskError {
 /// nodes at once, and asks them one after the other until one decides.
 pub async fn ask(token: &Token, store: StoreId, address: &str) -> Result<Welcome, AskError> {
     let request = versioned::encode(VERSION, &Request { secret: token.secret, store, address: address.to_owned() });
-    let (mut reasons, mut may_be_claimed) = (Vec::new(), false);
+    let mut reasons = Vec::new();
+    let mut may_be_claimed = false;
     let mut left = resolve(&token.addresses, &mut reasons).await;
     while let Some((name, connection)) = dial_any(token, &mut left, &mut reasons).await {
         let reason = match connection.ask(request.clone().into()).await.map(|bytes| versioned::decode(VERSION, &bytes))

@@ -114,7 +114,8 @@ impl Inviter {
         if !(1..=LONGEST_S).contains(&invite.valid_s) {
             return Err(InviteRefused::Life);
         }
-        let (node, replaces) = (self.nodes.node(), invite.replace.map(NodeId));
+        let node = self.nodes.node();
+        let replaces = invite.replace.map(NodeId);
         let authority = Digest::of(&self.blocking(|this| Ok(this.signer.authority()?)).await?.certificate);
         let mut secrets = vec![Secret::default(); invite.count.min(SPREAD_MEMBERS)];
         let random = SystemRandom::new().fill(secrets.as_flattened_mut());
@@ -269,7 +270,8 @@ impl Inviter {
             // A cut-off file must not make an open node.
             let (config, _) = this.source.read_after(&Written::recall(&this.data_dir), &[])?;
             let config = config.without_policy(&this.nodes.node().policy());
-            let (authority, (settings, files)) = (this.signer.authority()?, portable::pack(&config)?);
+            let authority = this.signer.authority()?;
+            let (settings, files) = portable::pack(&config)?;
             Ok(Welcome { node, peers, ca: authority.certificates, ca_key: authority.key, settings, files })
         });
         let welcome = match welcome.await {

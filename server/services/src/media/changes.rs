@@ -92,7 +92,8 @@ impl EffectSink for Changes {
         for effect in effects {
             match effect {
                 Effect::FilesAttached { conversation, account, files } => {
-                    let (scope, account) = (Scope::Conversation(*conversation), *account);
+                    let scope = Scope::Conversation(*conversation);
+                    let account = *account;
                     for file in files {
                         self.push_posted(Upload { scope, file: *file, account });
                     }

@@ -65,8 +65,10 @@ impl Media {
     /// Copies an upload from the node `from` until this node has `goal`.
     pub(super) async fn fetch(&self, upload: Upload, from: NodeId, goal: Holding) -> Result<(), MediaError> {
         let _copying = self.0.copying.lock(upload.scope, upload.file.sha256).await;
-        let (size, here) = (upload.file.size, self.look(upload).await?);
-        let (mut offset, end) = (here.offset(size), goal.offset(size).min(size));
+        let size = upload.file.size;
+        let here = self.look(upload).await?;
+        let mut offset = here.offset(size);
+        let end = goal.offset(size).min(size);
         if here == Holding::Nothing && goal != Holding::Nothing && end == 0 {
             self.write(upload, 0, Bytes::new()).await?;
         }
@@ -85,7 +87,8 @@ impl Media {
 
     /// Makes a node copy an upload from the node `from`. Returns whether it has reached `goal`.
     async fn bring_to(&self, node: NodeId, upload: Upload, from: NodeId, goal: Holding) -> bool {
-        let (mut best, mut since) = (Holding::Nothing, Instant::now());
+        let mut best = Holding::Nothing;
+        let mut since = Instant::now();
         loop {
             let holding = self.ask(node, Question::Copy { upload, from, goal }).await.unwrap_or(Holding::Nothing);
             let patience = if holding == Holding::Part(upload.file.size) { HASHING } else { PATIENCE };

@@ -170,7 +170,8 @@ impl Disk {
         if !self.is_done(upload)? {
             return self.look(upload);
         }
-        let (done, path) = (self.upload_path(upload, DONE), self.path(upload.scope, upload.file.sha256));
+        let done = self.upload_path(upload, DONE);
+        let path = self.path(upload.scope, upload.file.sha256);
         if !self.has(upload.scope, upload.file)? {
             self.delete(upload.scope, upload.file.sha256)?;
             create(&path, |path| fs::hard_link(&done, path))?;

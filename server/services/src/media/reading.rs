@@ -109,7 +109,8 @@ impl Reader {
         self.upload = Upload::copy_of(scope, file);
         self.object = None;
         self.media.notice_missing(scope, file);
-        let (nodes, has) = (self.media.nodes(), Question::Has { scope, file });
+        let nodes = self.media.nodes();
+        let has = Question::Has { scope, file };
         let survey = self.media.survey(scope, nodes, has, |survey| survey.sources().next().is_some()).await;
         for source in survey.sources() {
             let chunk = self.read_from(source).await;

@@ -282,8 +282,11 @@ impl Media {
     /// Deletes the files that this node need not keep, and counts the others. Returns false if some
     /// cannot be deleted yet.
     async fn sweep(&self) -> Result<bool, MediaError> {
-        let (mut files, mut bytes, mut is_swept) = (0, 0, true);
-        let (mut shelves, mut listed) = (self.on_disk(Disk::shelves).await?, Vec::new());
+        let mut files = 0;
+        let mut bytes = 0;
+        let mut is_swept = true;
+        let mut shelves = self.on_disk(Disk::shelves).await?;
+        let mut listed = Vec::new();
         while let Some(shelf) = shelves.pop() {
             listed.extend(self.on_disk(move |disk| disk.files_in(&shelf)).await?);
             while listed.len() >= PAGE || (shelves.is_empty() && !listed.is_empty()) {

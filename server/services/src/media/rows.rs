@@ -25,7 +25,8 @@ impl Media {
 
     /// Returns the file if the state has a row for it.
     pub(super) async fn row(&self, scope: Scope, sha256: FileHash) -> Result<Option<FileRef>, MediaError> {
-        let (node, partition) = (&self.0.node, self.partition(scope));
+        let node = &self.0.node;
+        let partition = self.partition(scope);
         Ok(match scope {
             Scope::Conversation(conversation) => {
                 let row = node.read(move |state| read::file(state, partition, conversation, sha256)).await?;
@@ -83,7 +84,8 @@ impl Media {
 
     /// Returns whether the state has the conversation or the account.
     pub(super) async fn is_known(&self, scope: Scope) -> Result<bool, MediaError> {
-        let (node, partition) = (&self.0.node, self.partition(scope));
+        let node = &self.0.node;
+        let partition = self.partition(scope);
         Ok(match scope {
             Scope::Conversation(conversation) => {
                 let row = node.read(move |state| read::conversation(state, partition, conversation)).await?;

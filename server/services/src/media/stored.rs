@@ -60,7 +60,8 @@ impl StoredFiles {
     }
 
     pub(crate) async fn is_in_bucket(&self, scope: Scope, file: FileRef) -> Result<bool, String> {
-        let (Some(bucket), Scope::Conversation(conversation)) = (&self.bucket, scope) else { return Ok(false) };
+        let Some(bucket) = &self.bucket else { return Ok(false) };
+        let Scope::Conversation(conversation) = scope else { return Ok(false) };
         bucket.has(conversation, file).await.map_err(|error| format!("the bucket of the files: {error}"))
     }
 

@@ -53,7 +53,8 @@ fn post(conversation: ConversationId, number: u64, file: FileRef) -> Conversatio
         body: Bytes::new(),
         extensions: Extensions::default().with_files(&[file]),
     };
-    let (writer, post) = (WriterId([1; 16]), post.encode_body().into());
+    let writer = WriterId([1; 16]);
+    let post = post.encode_body().into();
     let command = Box::new(ConversationCommand::Post { conversation, actor: ALICE, writer, post });
     ConversationCommand::WithFiles { check: FileCheck { applied: 0, stored: true }, command }
 }
@@ -70,14 +71,16 @@ async fn start(dir: &Path) -> (Media, ConversationId, impl Sized + use<>) {
     node.run(&DirectoryCommand::RaiseApplyVersion { version: SECOND_RELEASE, members: 0 }).await.unwrap();
     let row = || read::partition(node.state(), node.partition_of(group)).unwrap();
     until("the apply version", || row().is_some_and(|row| row.apply_version == SECOND_RELEASE)).await;
-    let (title, members) = (String::new(), Vec::new());
+    let title = String::new();
+    let members = Vec::new();
     run(&node, group, &ConversationCommand::CreateGroup { actor: ALICE, nonce: [1; 16], title, members }).await;
     (media, group, runner)
 }
 
 /// Posts the files with these numbers, and puts them on the disk.
 async fn post_files(media: &Media, group: ConversationId, numbers: std::ops::RangeInclusive<u64>) -> Vec<FileRef> {
-    let (mut files, mut posts) = (Vec::new(), Vec::new());
+    let mut files = Vec::new();
+    let mut posts = Vec::new();
     let folder = media.0.disk.root().join(format!("files/{:03x}/{group}", group.shard().0));
     std::fs::create_dir_all(&folder).unwrap();
     for number in numbers {
@@ -129,7 +132,8 @@ async fn a_repair_reads_rows_in_pages_and_retries_only_missing_files() {
 async fn a_job_that_fails_twice_asks_for_a_repair() {
     let dir = tempfile::tempdir().unwrap();
     let (media, group, _runner) = start(dir.path()).await;
-    let (scope, file) = (Scope::Conversation(group), post_files(&media, group, 1..=1).await[0]);
+    let scope = Scope::Conversation(group);
+    let file = post_files(&media, group, 1..=1).await[0];
     media.0.disk.delete(scope, file.sha256).unwrap();
     media.0.changes.push_failed(Job::Changed(scope, file.sha256));
     let wanted = tokio::time::timeout(Duration::from_secs(60), media.0.changes.repair_wanted.notified());
@@ -143,16 +147,19 @@ async fn a_job_that_fails_twice_asks_for_a_repair() {
 async fn a_late_deletion_spares_a_file_that_was_posted_again() {
     let dir = tempfile::tempdir().unwrap();
     let (media, group, _runner) = start(dir.path()).await;
-    let (node, changes) = (media.0.node.clone(), media.0.changes.clone());
+    let node = media.0.node.clone();
+    let changes = media.0.changes.clone();
     let mut hasher = Hasher::default();
     hasher.update(b"file");
-    let (scope, file) = (Scope::Conversation(group), FileRef { sha256: hasher.finish(), size: 4 });
+    let scope = Scope::Conversation(group);
+    let file = FileRef { sha256: hasher.finish(), size: 4 };
     let body = futures::stream::iter([Ok::<_, Infallible>(Bytes::from_static(b"file"))]);
     media.append(Upload { scope, file, account: ALICE.account }, 0, body).await.unwrap();
     while media.hold(group, ALICE.account, &[file]).await != Ok(true) {}
 
     // The job of an earlier deletion finds no row. The post is applied while it waits for the lock.
-    let (job, lock) = (Job::Changed(scope, file.sha256), media.0.writing.lock(scope, file.sha256).await);
+    let job = Job::Changed(scope, file.sha256);
+    let lock = media.0.writing.lock(scope, file.sha256).await;
     let (deletion, ()) = tokio::join!(media.work(job), async {
         until("the wait of the deletion", || Arc::strong_count(OwnedMutexGuard::mutex(&lock)) > 1).await;
         assert!(matches!(run(&node, group, &post(group, 1, file)).await, ConversationOutcome::Posted(_)));

@@ -82,7 +82,8 @@ impl Media {
     async fn keep_repairing(&self) {
         let every = self.config().repair_every();
         let mut retry = RETRY.first;
-        let (mut left, mut repaired) = (Left::Unknown, Instant::now());
+        let mut left = Left::Unknown;
+        let mut repaired = Instant::now();
         loop {
             let began = Instant::now();
             if repaired.elapsed() >= every || !self.fail_again(&left).await {
@@ -102,9 +103,11 @@ impl Media {
     /// Asks for a repair when the voters change, when the directory is new or was emptied, and when
     /// a node returns that may have missing files.
     async fn look_around(&self) {
-        let (mut voters, mut peers) = (self.all_voters(), self.connected());
+        let mut voters = self.all_voters();
+        let mut peers = self.connected();
         loop {
-            let (voters_before, peers_before) = (voters, peers);
+            let voters_before = voters;
+            let peers_before = peers;
             (voters, peers) = (self.all_voters(), self.connected());
             let has_new_source = peers != peers_before && self.0.missing.load(Ordering::Relaxed) > 0;
             // Other work reports the errors of the disk. This would do so every second.
@@ -164,7 +167,8 @@ impl Media {
 
     /// Hashes the files whose turn has come since `from`.
     async fn hash_since(&self, from: SystemTime) -> Result<(), MediaError> {
-        let (now, every_s) = (SystemTime::now(), self.config().hash_every_s);
+        let now = SystemTime::now();
+        let every_s = self.config().hash_every_s;
         let seconds = |time: SystemTime| time.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
         for shelf in self.on_disk(Disk::shelves).await? {
             for found in self.on_disk(move |disk| disk.files_in(&shelf)).await? {
@@ -181,7 +185,8 @@ impl Media {
         // No other hashing and no copy replaces the file in the meantime.
         let _copying = self.0.copying.lock(scope, sha256).await;
         let Some(mut file) = self.on_disk(move |disk| disk.open(scope, sha256)).await? else { return Ok(()) };
-        let (mut hasher, mut more) = (Hasher::default(), Ok(true));
+        let mut hasher = Hasher::default();
+        let mut more = Ok(true);
         while matches!(more, Ok(true)) {
             self.0.pace.wait(CHUNK).await;
             (more, hasher, file) = self.on_disk(move |_| Ok((hasher.read_from(&file), hasher, file))).await?;

@@ -87,7 +87,8 @@ impl Media {
 
     /// Checks the limits for a new upload.
     async fn admit(&self, upload: Upload) -> Result<(), MediaError> {
-        let (config, size) = (self.config(), upload.file.size);
+        let config = self.config();
+        let size = upload.file.size;
         if size > config.max_file_mib << 20 {
             return Err(MediaError::TooLarge);
         }
@@ -103,7 +104,8 @@ impl Media {
     /// Creates an upload, and checks the limit of its account again. Only now does the upload
     /// count, so others may have been admitted while the client held back its first byte.
     async fn begin(&self, upload: Upload) -> Result<(), MediaError> {
-        let (Upload { scope, file, account }, most_mib) = (upload, self.config().unposted_mib);
+        let Upload { scope, file, account } = upload;
+        let most_mib = self.config().unposted_mib;
         let begin = move |disk: &Disk| {
             disk.write(upload, 0, &[])?;
             if may_be_unposted(&disk.unposted(account)?, most_mib) {
@@ -159,7 +161,8 @@ impl Media {
     /// Completes an upload with a posted file of the conversation `from`. Voters that have this
     /// file make a hard link.
     pub async fn forward(&self, from: ConversationId, upload: Upload) -> Result<Progress, MediaError> {
-        let (from, size) = (Scope::Conversation(from), upload.file.size);
+        let from = Scope::Conversation(from);
+        let size = upload.file.size;
         if self.level(upload).await?.1 == Holding::Nothing {
             self.admit(upload).await?;
         }
@@ -223,7 +226,8 @@ impl Media {
     /// Deletes the uploads whose posts this node has applied. A voter that lacks the file keeps the
     /// bytes, as the beginning of its copy.
     pub(super) async fn end_posted_uploads(&self) -> Result<(), MediaError> {
-        let (_ending, posted) = (self.0.ending.lock().await, &self.0.changes.posted);
+        let _ending = self.0.ending.lock().await;
+        let posted = &self.0.changes.posted;
         loop {
             // The upload stays in the queue until it is done, because this future may be dropped.
             let Some(upload) = posted.lock().front().copied() else { return Ok(()) };
@@ -256,7 +260,8 @@ fn may_be_unposted(sizes: &[u64], most_mib: u64) -> bool {
 
 /// Collects about one chunk of a body. Also returns how the body has ended, if it has.
 async fn next_chunk(body: &mut (impl Stream<Item = Option<Bytes>> + Unpin)) -> (Bytes, Option<Result<(), MediaError>>) {
-    let (mut chunk, mut deadline) = (Vec::new(), None);
+    let mut chunk = Vec::new();
+    let mut deadline = None;
     let end = loop {
         let next = match deadline {
             Some(deadline) => timeout_at(deadline, body.next()).await,

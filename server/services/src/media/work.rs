@@ -132,7 +132,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_copy_does_not_wait_behind_all_uploads() {
-        let (pace, served) = (Pace::new(1), Mutex::new(0));
+        let pace = Pace::new(1);
+        let served = Mutex::new(0);
         let upload = async || {
             pace.wait_as_client(1_000).await;
             *served.lock() += 1;

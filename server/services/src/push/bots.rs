@@ -41,7 +41,8 @@ type Accounts = BTreeMap<AccountId, (AccountRow, Option<PushTargetRow>)>;
 
 /// Prepares the calls for the next page. `None` if a read fails.
 pub(super) async fn look(push: &Push, partition: PartitionId, due: &Due) -> Option<Calls> {
-    let (id, after) = (due.conversation, due.after);
+    let id = due.conversation;
+    let after = due.after;
     let page = logged(push.node.read(move |state| Page::read(state, partition, id, after)).await.ok()?)?;
     match page {
         Some(page) => prepare(push, id, page).await,
@@ -83,7 +84,8 @@ async fn accounts(push: &Push, ids: BTreeSet<AccountId>) -> Option<Accounts> {
         return Some(Accounts::new());
     }
     // A directory that lags may lack a bot or its new webhook, and the bot would miss a message.
-    let (wanted, ids) = (ids.len(), Vec::from_iter(ids));
+    let wanted = ids.len();
+    let ids = Vec::from_iter(ids);
     let may_lag = |found: &Result<Accounts, DirectoryError>| {
         found.as_ref().is_ok_and(|found| found.len() < wanted || found.values().any(|(row, _)| row.is_bot()))
     };
@@ -130,11 +132,15 @@ fn ready(push: &Push, id: ConversationId, event: &Event, target: &PushTargetRow,
     // restore of a backup.
     let call = Digest::of_parts(&[b"bot", &id.0, &event.message_id.0.to_be_bytes(), &bot.0.to_be_bytes()]);
     let message = Message::for_webhook(*call.0.first_chunk()?, Value::Null);
-    let (node, seq, left) = (push.node.clone(), event.seq, Arc::new(AtomicBool::new(false)));
-    let (partition, leaves) = (node.partition_of(id), left.clone());
+    let node = push.node.clone();
+    let seq = event.seq;
+    let left = Arc::new(AtomicBool::new(false));
+    let partition = node.partition_of(id);
+    let leaves = left.clone();
     let reader = node.clone();
     let load = move || {
-        let (node, content) = (reader.clone(), content.clone());
+        let node = reader.clone();
+        let content = content.clone();
         async move {
             let read = node.read(move |state| newest(state, partition, id, bot, seq)).await;
             Some(with_text(content, &logged(read.ok()?)??))
@@ -142,7 +148,8 @@ fn ready(push: &Push, id: ConversationId, event: &Event, target: &PushTargetRow,
         .boxed()
     };
     let wanted = move || {
-        let (node, left) = (node.clone(), leaves.clone());
+        let node = node.clone();
+        let left = leaves.clone();
         async move {
             if node.leader(partition) != Some(node.id()) {
                 // The next leader makes this call.

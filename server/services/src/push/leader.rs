@@ -283,7 +283,9 @@ impl Leader {
     fn begin_tasks(&mut self, now: u64) {
         for (partition, led) in &mut self.led {
             if let Some(from) = led.planner.search() {
-                let (push, partition, epoch) = (self.push.clone(), *partition, led.epoch);
+                let push = self.push.clone();
+                let partition = *partition;
+                let epoch = led.epoch;
                 let settled = led.settled.iter().map(|(service, up_to)| (*service, *up_to)).collect();
                 self.tasks.spawn(async move {
                     let found = search::search(&push, partition, settled).await;
@@ -434,9 +436,14 @@ fn submit(
     let mut busy = Services::default();
     for Ready { device, digest, job, left } in prepared.jobs {
         let service = job.service() as u16;
-        let (sent, partition, epoch) = (looking.due.sent(service), looking.partition, looking.epoch);
-        let (ended, news) = (ended.clone(), push.news.people.clone());
-        let (node, began, name) = (push.node.clone(), std::time::Instant::now(), job.service().name());
+        let sent = looking.due.sent(service);
+        let partition = looking.partition;
+        let epoch = looking.epoch;
+        let ended = ended.clone();
+        let news = push.news.people.clone();
+        let node = push.node.clone();
+        let began = std::time::Instant::now();
+        let name = job.service().name();
         let Due { conversation, after, .. } = looking.due;
         let job = job.done(move |verdict| {
             let outcome = match &verdict {

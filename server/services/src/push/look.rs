@@ -115,8 +115,12 @@ impl People for Patient<'_> {
 }
 
 async fn read_state(push: &Push, partition: PartitionId, due: &Due, from: AccountId) -> Option<Option<Found>> {
-    let (people, now, preview) = (push.people.clone(), push.node.now_ms(), push.preview);
-    let (id, after, may_wait) = (due.conversation, due.after, due.may_wait);
+    let people = push.people.clone();
+    let now = push.node.now_ms();
+    let preview = push.preview;
+    let id = due.conversation;
+    let after = due.after;
+    let may_wait = due.may_wait;
     let again: Option<Vec<AccountId>> =
         due.again.as_ref().map(|again| again.iter().map(|(account, _)| *account).collect());
     let read = push.node.read(move |state| -> Result<Option<Found>, ReadError> {
@@ -155,7 +159,9 @@ async fn count_badges(push: &Push, members: u32, accounts: Vec<(AccountId, bool)
     if members > limits::NOTIFY_ALL_MEMBERS || !accounts.iter().any(|(_, has_target)| *has_target) {
         return Some(vec![None; accounts.len()]);
     }
-    let (people, now, published) = (push.people.clone(), push.node.now_ms(), push.published.clone());
+    let people = push.people.clone();
+    let now = push.node.now_ms();
+    let published = push.published.clone();
     let counted = push.node.read(move |state| badges(state, &published, &accounts, now, &*people)).await.ok()?;
     counted.inspect_err(|error| tracing::error!(%error, "push notifications are delayed: a badge cannot be read")).ok()
 }
@@ -172,12 +178,16 @@ fn ready(
 ) -> Option<Ready> {
     let address = address(push, target)?;
     let message = content::message(about, target, recipient, badge, push.node.now_ms())?;
-    let (node, id, left) = (push.node.clone(), about.conversation, Arc::new(AtomicBool::new(false)));
-    let (leaves, head) = (left.clone(), about.row.head);
+    let node = push.node.clone();
+    let id = about.conversation;
+    let left = Arc::new(AtomicBool::new(false));
+    let leaves = left.clone();
+    let head = about.row.head;
     let device = target.device;
     let shares_tokens = push.shares_tokens;
     let wanted = move || {
-        let (node, left) = (node.clone(), leaves.clone());
+        let node = node.clone();
+        let left = leaves.clone();
         async move {
             if node.leader(partition) != Some(node.id()) {
                 // The next leader sends this push. That may be this node again.

@@ -81,7 +81,8 @@ impl Push {
     ) -> (Arc<Self>, impl Future<Output = ()> + use<>) {
         news.begin(node.state());
         let sender = Sender::start(gateways, &Limits::default(), &CancellationToken::new());
-        let (key, seal) = (gateways.key().clone(), gateways.key().seal());
+        let key = gateways.key().clone();
+        let seal = gateways.key().seal();
         let topic = config.apns.as_ref().map_or_else(String::new, |apns| apns.topic.clone());
         let push = Arc::new(Self {
             node,

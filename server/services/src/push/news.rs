@@ -174,7 +174,8 @@ mod tests {
 
     #[test]
     fn a_follower_knows_the_recent_conversations_until_a_snapshot() {
-        let (news, conversation) = (News::new(1), ConversationId([1; 16]));
+        let news = News::new(1);
+        let conversation = ConversationId([1; 16]);
         news.begin(&MemoryStore::new());
         assert_eq!(news.since(PARTITION, MessageId::last(0)), Some(Vec::new()));
         let event = Effect::Event {

@@ -114,8 +114,10 @@ impl Push {
         if let Some(stamp) = stamp {
             self.stats.arrived(stamp, self.node.now_ms());
         }
-        let (partition, published) = (self.node.partition_of(conversation), self.published.clone());
-        let (now_ms, people) = (self.node.now_ms(), self.people.clone());
+        let partition = self.node.partition_of(conversation);
+        let published = self.published.clone();
+        let now_ms = self.node.now_ms();
+        let people = self.people.clone();
         let read = node.read(move |state| {
             let found = find(state, (partition, &published), account, conversation, now_ms, &*people)?;
             let ahead =

@@ -89,7 +89,9 @@ impl Push {
     pub async fn register(&self, actor: Actor, registration: &Registration) -> Result<String, RegisterError> {
         let Registration { target, options } = registration;
         self.sender.accepts(target).map_err(|why| RegisterError::new(ErrorCode::Unsupported, why))?;
-        let (device, digest, service) = (actor.device, Digest::of(&target.to_bytes()), target.service() as u16);
+        let device = actor.device;
+        let digest = Digest::of(&target.to_bytes());
+        let service = target.service() as u16;
         let known = self.node.read_directory(move |directory| -> Result<_, DirectoryError> {
             Ok((directory.push_target(device)?, directory.push_claim(device)?))
         });

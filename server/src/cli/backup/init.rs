@@ -63,7 +63,8 @@ pub(super) fn run(args: &InitArgs) -> Result<(), BackupCliError> {
     let no_file =
         || BackupCliError::Usage("this command changes a configuration file; name it with --config".to_owned());
     let file = source.file.clone().ok_or_else(no_file)?;
-    let (config, home) = (source.read()?, file.parent().unwrap_or(Path::new("")));
+    let config = source.read()?;
+    let home = file.parent().unwrap_or(Path::new(""));
     if config.rehearsal {
         return Err(BackupCliError::Failed("this node is a rehearsal, which writes no backups".to_owned()));
     }
@@ -89,7 +90,8 @@ pub(super) fn run(args: &InitArgs) -> Result<(), BackupCliError> {
     section.node = config.node_id;
     let resolved = edit.in_force(&source).map_err(unchanged)?;
     check_variables(&edit.section, &resolved, args)?;
-    let (url, key_file) = (resolved.url.clone(), &resolved.key_file);
+    let url = resolved.url.clone();
+    let key_file = &resolved.key_file;
     let repository = match take(&resolved, &config.data_dir, args.take_over) {
         Err(BackupError::NeedsChecksum { .. }) => {
             say("the bucket wants checksums, as with Object Lock: adding the option checksum_algorithm=sha256");
@@ -179,7 +181,8 @@ fn check_node(settings: &Settings, section: &BackupSection) -> Result<(), Backup
 
 /// Makes the node the owner of its repository. Creates the key if there is none.
 fn take(section: &BackupSection, data_dir: &Path, force: bool) -> Result<Repository, BackupError> {
-    let (key_file, memory) = (&section.key_file, Remembered::read(data_dir));
+    let key_file = &section.key_file;
+    let memory = Remembered::read(data_dir);
     let has_key = key_file.exists();
     let key = if has_key { Key::read(key_file)? } else { Key::generate() };
     let repository = Repository::prepare(&section.destination(), key.clone(), little_patience())?;

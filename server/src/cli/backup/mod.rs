@@ -185,8 +185,8 @@ fn block_on<T>(work: impl Future<Output = T>) -> Result<T, BackupCliError> {
 fn run(args: &RunArgs) -> Result<(), BackupCliError> {
     let config = args.config.source().read()?;
     let section = config.own_backup().map_err(BackupCliError::Usage)?;
-    let (dir, request) =
-        (&config.data_dir, Request { alone: args.alone, repair: args.repair, forget_missing: args.forget_missing });
+    let dir = &config.data_dir;
+    let request = Request { alone: args.alone, repair: args.repair, forget_missing: args.forget_missing };
     let summary = match block_on(ask::<BackupStatus>(dir, Method::POST, "/v1/backup/run", Some(&request)))? {
         Ok(status) => block_on(wait(dir, status.requested))??,
         Err(AdminError::NotRunning { .. }) if args.alone => {
@@ -276,7 +276,8 @@ pub(super) fn open_at(
 
 fn list(args: &ReadArgs) -> Result<(), BackupCliError> {
     let repository = open(args, little_patience())?;
-    let (mut rows, mut failed) = (Vec::new(), None);
+    let mut rows = Vec::new();
+    let mut failed = None;
     let mut table =
         format!("{:>6}  {:<20}  {:>10}  {:>7}  {:>10}  release", "backup", "time", "state", "files", "size");
     for entry in repository.backups()? {
@@ -290,8 +291,10 @@ fn list(args: &ReadArgs) -> Result<(), BackupCliError> {
                 continue;
             }
         };
-        let (state, files) = (size(found.state_bytes), size(found.file_bytes));
-        let (number, began) = (entry.number, time(entry.time_ms));
+        let state = size(found.state_bytes);
+        let files = size(found.file_bytes);
+        let number = entry.number;
+        let began = time(entry.time_ms);
         let _ =
             write!(table, "\n{number:>6}  {began}  {state:>10}  {:>7}  {files:>10}  {}", found.files, found.release);
         table.push_str(if found.alone { ", without a majority" } else { "" });

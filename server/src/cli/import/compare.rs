@@ -210,8 +210,8 @@ mod tests {
         let message = |word: &str| {
             let (minute, rest) = word.split_at(word.len() - 2);
             let [author, text] = [0, 1].map(|index| u64::from(rest.as_bytes()[index]));
-            let (time_ms, digest) =
-                (minute.parse::<u64>().unwrap() * MINUTE_MS, (!rest.ends_with('_')).then_some(text));
+            let time_ms = minute.parse::<u64>().unwrap() * MINUTE_MS;
+            let digest = (!rest.ends_with('_')).then_some(text);
             Stored { writer: writer_of(minute, 0), author: AccountId(author), time_ms, digest }
         };
         messages.split(' ').map(message).collect()
@@ -235,7 +235,8 @@ mod tests {
             ("the second of them", "1Ax 2By 5Cz 6Dw", "1Cu 5Cz 6Dw", Verdict::Mixed),
             ("merged without an overlap", "1Ax 2By 5Cz 6Dw", "5Cz 6Dw 7Cv", Verdict::Mixed),
         ] {
-            let (stored, export) = (chat(stored), chat(export));
+            let stored = chat(stored);
+            let export = chat(export);
             let accounts = export.iter().map(|one| (one.author.0.to_string(), one.author)).collect();
             let exported = |Stored { writer, author, time_ms, digest }| Exported {
                 writer,

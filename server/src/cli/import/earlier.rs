@@ -80,7 +80,8 @@ impl Earlier<'_> {
 
     /// Returns the imported messages up to a seq and a time.
     pub(super) fn messages(self, id: ConversationId, head: Seq, until_ms: u64) -> Result<Vec<Stored>, AdminError> {
-        let (mut all, mut done) = (Vec::<Stored>::new(), Seq(0));
+        let mut all = Vec::<Stored>::new();
+        let mut done = Seq(0);
         while done < head && all.last().is_none_or(|last| last.time_ms <= until_ms) {
             let (page, last): (Vec<Stored>, Seq) = self.admin.ask(Method::GET, MESSAGES, &(id, done.next(), head))?;
             all.extend(page);

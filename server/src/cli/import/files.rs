@@ -134,7 +134,8 @@ impl<'a> Files<'a> {
         if !self.admin.is_wanted(conversation, post.writer, post.time_ms, part.append_late)? {
             return Ok(Step::Post(post));
         }
-        let (mut uploaded, mut infos) = (Vec::new(), Vec::new());
+        let mut uploaded = Vec::new();
+        let mut infos = Vec::new();
         for attached in &files {
             let size = self.export.size(&attached.path);
             let described = self.open(attached)?.and_then(|plain| {
@@ -155,7 +156,8 @@ impl<'a> Files<'a> {
                 }
             };
             let unreadable = |error| self.export.error(&attached.path, error);
-            let (mut sealer, mut offset) = (plain.sealer(&info).map_err(unreadable)?, 0);
+            let mut sealer = plain.sealer(&info).map_err(unreadable)?;
+            let mut offset = 0;
             while let Some(chunk) = sealer.chunk_of(file).map_err(unreadable)? {
                 let path = format!("{FILES}/{conversation}/{}/{}/{}/{offset}", post.author.0, file.sha256, file.size);
                 offset += chunk.len() as u64;
@@ -225,9 +227,11 @@ impl<R: Read> Sealer<R> {
     }
 
     fn chunk(&mut self) -> io::Result<Option<Vec<u8>>> {
-        let (count, mut chunk) = (segments::count(self.size), Vec::new());
+        let count = segments::count(self.size);
+        let mut chunk = Vec::new();
         for index in self.next..count.min(self.next + CHUNK_SEGMENTS) {
-            let (start, left) = (chunk.len(), self.size - index * SEGMENT as u64);
+            let start = chunk.len();
+            let left = self.size - index * SEGMENT as u64;
             chunk.resize(start + usize::try_from(left).map_or(SEGMENT, |left| left.min(SEGMENT)), 0);
             self.plain.read_exact(&mut chunk[start..])?;
             self.cipher.seal(index, &mut chunk, start).map_err(failed)?;

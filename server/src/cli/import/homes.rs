@@ -193,7 +193,8 @@ impl Finder<'_> {
         let (number, channel) = &archive.channels[index];
         let home = if channel.kind == ChannelKind::Private { self.homes.get(number) } else { None };
         let Some(group) = home.and_then(|home| home.existing.clone()) else { return Ok(()) };
-        let (mut posters, mut last) = (BTreeSet::new(), None);
+        let mut posters = BTreeSet::new();
+        let mut last = None;
         for message in archive.messages(*number) {
             let message = message?;
             posters.extend(message.people().cloned());

@@ -310,10 +310,14 @@ fn import(admin: &Admin, command: &ImportCommand, options: &Options) -> Result<S
         return Err(ImportError::NoZone);
     }
     let mut archive = collector.finish()?;
-    let (mut skipped, notes) = (std::mem::take(&mut archive.skipped), std::mem::take(&mut archive.notes));
-    let (found, people, channels) = (archive.counts, archive.people.len(), archive.channels.len());
+    let mut skipped = std::mem::take(&mut archive.skipped);
+    let notes = std::mem::take(&mut archive.notes);
+    let found = archive.counts;
+    let people = archive.people.len();
+    let channels = archive.channels.len();
     say(&format!("read {} messages of {people} people in {channels} conversations", found.messages));
-    let (mut added, mut known) = (Vec::new(), BTreeMap::new());
+    let mut added = Vec::new();
+    let mut known = BTreeMap::new();
     for (handles, role) in [(&options.member, Role::Member), (&options.owner, Role::Owner)] {
         for handle in handles {
             let Account { account, handle } = admin.account(handle)?;
@@ -323,7 +327,8 @@ fn import(admin: &Admin, command: &ImportCommand, options: &Options) -> Result<S
     }
     keep(&mut archive, &options.keep)?;
     remove(&mut archive, &options.left)?;
-    let (earlier, mut doubts) = (Earlier { admin, source: &source }, Doubts::default());
+    let earlier = Earlier { admin, source: &source };
+    let mut doubts = Doubts::default();
     let same = people::identified(admin, &archive, &options.same)?;
     let (homes, namesakes) = Default::default();
     let mut finder =
@@ -336,7 +341,8 @@ fn import(admin: &Admin, command: &ImportCommand, options: &Options) -> Result<S
     } else {
         None
     };
-    let (files, mut progress) = (files.transpose()?, Progress::default());
+    let files = files.transpose()?;
+    let mut progress = Progress::default();
     let mut inherited = people::inherited(earlier, &archive)?;
     inherited.add(earlier, &archive, namesakes, &mut doubts)?;
     let people =

@@ -167,13 +167,16 @@ pub(super) fn plan(
     // A user gets the handle before a bot or a stranger with that name, and `ada` before `_ada`.
     people.sort_by_key(|(id, _, handles)| (is_only_name(archive, id), !handles.is_verbatim()));
     let count = people.len();
-    let (mut planned, mut taken) = (Vec::new(), Vec::new());
+    let mut planned = Vec::new();
+    let mut taken = Vec::new();
     // The keys of the new handles, and the existing accounts of people of this export.
-    let (mut keys, mut accounts) = (BTreeSet::new(), BTreeSet::new());
+    let mut keys = BTreeSet::new();
+    let mut accounts = BTreeSet::new();
     accounts.extend(inherited.finished.values().map(|poster| poster.account));
     for ((id, person, handles), number) in people.into_iter().zip(1usize..) {
         progress.show(format_args!("checking handles: {number} of {count}"));
-        let (user, same) = (person.username.clone(), same.remove(id));
+        let user = person.username.clone();
+        let same = same.remove(id);
         let link = inherited.links.get(id).unwrap_or(id);
         if same.is_none() && was_erased(earlier, link, &handles)? {
             skipped.add(ERASED, 1, &user);
@@ -255,8 +258,8 @@ fn is_only_name(archive: &Archive, id: &str) -> bool {
 /// Returns the person with an id or a name that the operator has given in `flag`.
 pub(super) fn named(archive: &Archive, flag: &'static str, user: &str) -> Result<PersonId, ImportError> {
     let user = user.trim();
-    let (key, stranger) =
-        (rove_text::name_key(user.trim_start_matches('@')), user.strip_prefix('~').map(rove_text::name_key));
+    let key = rove_text::name_key(user.trim_start_matches('@'));
+    let stranger = user.strip_prefix('~').map(rove_text::name_key);
     // WhatsApp shows a number with signs and spaces, and its user name has only the digits.
     let digits = user.starts_with('+').then(|| user.replace(|sign: char| !sign.is_alphanumeric(), ""));
     let named = archive.people.iter().filter(|(id, one)| {
@@ -277,7 +280,8 @@ pub(super) fn named(archive: &Archive, flag: &'static str, user: &str) -> Result
 
 /// Resolves the values of `--same`.
 pub(super) fn identified(admin: &Admin, archive: &Archive, same: &[String]) -> Result<Accounts, ImportError> {
-    let (mut accounts, mut values) = (Accounts::new(), same.iter());
+    let mut accounts = Accounts::new();
+    let mut values = same.iter();
     while let Some(value) = values.next() {
         // The command line has split a name such as `Lind, Ada` at its comma.
         let mut joined =

@@ -91,7 +91,8 @@ impl Sender<'_> {
     }
 
     pub(super) fn send(&mut self, number: ChannelNo, channel: &Channel, home: &Home) -> Result<(), ImportError> {
-        let (archive, Some(mut history)) = (self.archive, self.plan(number, channel, home)?) else { return Ok(()) };
+        let archive = self.archive;
+        let Some(mut history) = self.plan(number, channel, home)? else { return Ok(()) };
         // The aliases come first, so that an interrupted import finds the same group.
         for alias in &home.aliases {
             self.earlier.add_alias(alias, home.key, history.group.creator)?;
@@ -105,7 +106,8 @@ impl Sender<'_> {
             direct = None;
             self.summary.separate += 1;
         }
-        let (title, is_group) = (&history.title, direct.is_none());
+        let title = &history.title;
+        let is_group = direct.is_none();
         let rule = if is_open(channel) { self.planner.history } else { NewMembersSee::Joined };
         let mut part = direct.unwrap_or(history.group);
         // All members join before the first message, because a member sees no earlier events.

@@ -74,12 +74,14 @@ impl Finder<'_> {
             // A longer text is stored in pieces.
             let is_comparable = message.files.is_empty() && text.len() <= limits::BODY && !message.is_revised;
             let digest = is_comparable.then(|| digest_of(text.as_bytes()));
-            let (writer, author) = (writer_of(&message.id, 0), message.author);
+            let writer = writer_of(&message.id, 0);
+            let author = message.author;
             chat.people.insert(author.clone());
             chat.messages.push(Exported { writer, author, time_ms: message.time_ms, digest });
             chat.ids.push(message.id);
         }
-        let (mut others, mut free) = (Vec::new(), channel.id.clone());
+        let mut others = Vec::new();
+        let mut free = channel.id.clone();
         for next in 2u64.. {
             let key = self.earlier.key(&free);
             match self.earlier.conversation(group_with(key))? {
@@ -91,7 +93,8 @@ impl Finder<'_> {
         }
         let best =
             (0..others.len()).rev().filter(|at| others[*at].fits).max_by_key(|at| others[*at].comparison.found.len());
-        let (chosen, is_direct) = (best.map(|at| others.remove(at)), channel.kind == ChannelKind::Direct);
+        let chosen = best.map(|at| others.remove(at));
+        let is_direct = channel.kind == ChannelKind::Direct;
         match &chosen {
             Some(chosen) if chosen.comparison.found.is_empty() => self.doubts.add(CONTINUED, &channel.title),
             None if others.iter().any(|other| other.comparison.found.is_empty()) => {
@@ -170,7 +173,8 @@ impl Finder<'_> {
         conversation: ConversationId,
         existing: Existing,
     ) -> Result<Candidate, ImportError> {
-        let (channel, accounts) = (chat.channel, self.accounts(chat, id)?);
+        let channel = chat.channel;
+        let accounts = self.accounts(chat, id)?;
         let stored = self.earlier.messages(conversation, existing.head, u64::MAX)?;
         let of = |person| accounts.get(person).copied();
         let present: BTreeSet<_> = existing.members.iter().map(|member| member.account).collect();
@@ -248,7 +252,8 @@ impl Finder<'_> {
         let last = chat.messages.len().saturating_sub(1);
         let is_repeat = candidates.iter().any(|candidate| candidate.comparison.found.contains_key(&last));
         for person in &chat.people {
-            let (link, contact) = (within(scope, person), chat.archive.namesakes.get(person));
+            let link = within(scope, person);
+            let contact = chat.archive.namesakes.get(person);
             if contact.is_none() && self.earlier.linked(&link)?.is_none() {
                 continue;
             }

@@ -95,7 +95,8 @@ fn step() {
 }
 
 pub(super) fn run(args: &JoinArgs) -> Result<(), JoinError> {
-    let (site, mut token) = (&args.site, read_token(&args.token)?);
+    let site = &args.site;
+    let mut token = read_token(&args.token)?;
     if let Some(address) = &args.address {
         token.addresses = vec![address.trim().to_owned()];
     }
@@ -106,7 +107,8 @@ pub(super) fn run(args: &JoinArgs) -> Result<(), JoinError> {
     let is_new = |dir: &&Path| !dir.as_os_str().is_empty() && !dir.exists();
     let mut created: Vec<_> = site.dir.ancestors().take_while(is_new).map(Path::to_owned).collect();
     let _lock = lock(&site.dir)?;
-    let (path, mark) = (site.dir.join(CONFIG), format!("# Written by `rove-server join` with token {}.\n", token.id()));
+    let path = site.dir.join(CONFIG);
+    let mark = format!("# Written by `rove-server join` with token {}.\n", token.id());
     let head = format!("{mark}# {}\n", site.flags());
     if path.exists() {
         let text = fs::read_to_string(&path).unwrap_or_default();
@@ -203,13 +205,15 @@ fn store(data_dir: &Path, created: &mut Vec<PathBuf>) -> Result<StoreId, JoinErr
 }
 
 fn write_files(site: &Site, welcome: &Welcome, config: &Config) -> Result<(), JoinError> {
-    let (dir, authority) = (&site.dir, site.dir.join(AUTHORITY));
+    let dir = &site.dir;
+    let authority = site.dir.join(AUTHORITY);
     fs::create_dir_all(&authority).map_err(failed(&authority))?;
     let name = config.cluster.as_ref().map(|cluster| format!("{}\n", cluster.name)).unwrap_or_default();
     for (file, text) in [(pki::CA_KEY, &welcome.ca_key), (pki::CA_CLUSTER, &name), (pki::CA_CERTIFICATE, &welcome.ca)] {
         write(&authority.join(file), text.as_bytes())?;
     }
-    let (cert, key) = (dir.join(&config.tls_cert), dir.join(&config.tls_key));
+    let cert = dir.join(&config.tls_cert);
+    let key = dir.join(&config.tls_key);
     let pin = Identity::load(&cert, &key).map(|identity| identity.pin()).ok();
     let files = portable::unpack(&welcome.files).map_err(JoinError::Settings)?;
     let has_key =

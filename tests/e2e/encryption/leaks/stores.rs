@@ -89,7 +89,8 @@ pub(super) fn directory(home: &Path) -> Vec<u8> {
         let mut tables = database.prepare("SELECT name FROM sqlite_schema WHERE type = 'table'").unwrap();
         for table in tables.query_map([], |row| row.get::<_, String>(0)).unwrap() {
             let mut select = database.prepare(&format!("SELECT * FROM \"{}\"", table.unwrap())).unwrap();
-            let (columns, mut rows) = (select.column_count(), select.query([]).unwrap());
+            let columns = select.column_count();
+            let mut rows = select.query([]).unwrap();
             while let Some(row) = rows.next().unwrap() {
                 for column in 0..columns {
                     if let ValueRef::Text(value) | ValueRef::Blob(value) = row.get_ref_unwrap(column) {
@@ -118,7 +119,8 @@ pub(crate) fn raft_log(home: &Path) -> Vec<u8> {
     let copy = tempfile::tempdir().unwrap();
     rove_tests::files::copy(&home.join("data/raft"), copy.path());
     let config = raft_engine::Config { dir: copy.path().display().to_string(), ..raft_engine::Config::default() };
-    let (engine, mut all) = (raft_engine::Engine::open(config).unwrap(), Vec::new());
+    let engine = raft_engine::Engine::open(config).unwrap();
+    let mut all = Vec::new();
     for log in engine.raft_groups() {
         for index in engine.first_index(log).unwrap_or(1)..=engine.last_index(log).unwrap_or(0) {
             all.extend_from_slice(&engine.get_entry::<Entries>(log, index).unwrap().unwrap().data);
@@ -129,8 +131,8 @@ pub(crate) fn raft_log(home: &Path) -> Vec<u8> {
 
 #[test]
 fn a_secret_is_found_in_each_encoding_and_at_each_offset() {
-    let (mut secrets, key) =
-        (Secrets::default(), std::array::from_fn::<u8, 32, _>(|at| (at * 37 % 256).try_into().unwrap()));
+    let mut secrets = Secrets::default();
+    let key = std::array::from_fn::<u8, 32, _>(|at| (at * 37 % 256).try_into().unwrap());
     secrets.add("key", &key);
     for before in 0..3 {
         let value = [&vec![9; before][..], &key, &[9]].concat();

@@ -13,7 +13,8 @@ use crate::backup::world::{History, Ran, at, from_manual, has_journal, is_member
 /// Runs the `restore` of the manual that has `words`, with `instead` in their place. The node gets
 /// the directory and the ports of node `place`.
 fn restore(cluster: &Cluster, place: u64, (words, instead): (&str, &str)) -> Ran {
-    let (home, clients) = (format!("node-{place}"), cluster.node(place).quic);
+    let home = format!("node-{place}");
+    let clients = cluster.node(place).quic;
     let host = format!("{} --listen {clients} --cluster-listen {}", clients.ip(), cluster.peer_address(place));
     let paths = [("/mnt/backups/rove", "backups"), ("/etc/rove", &home)];
     let others = [("chat1.example", host.as_str()), ("chat2.example", &host), (words, instead)];
@@ -57,7 +58,8 @@ async fn a_node_without_history_backs_it_up_and_four_nodes_restore_it() {
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start_with(dir.path(), 4, "partitions = 1\n");
     cluster.raised().await;
-    let (archive, alice) = (Archive::write(&cluster, 16).await, Person::sign_up(cluster.node(4), "alice").await);
+    let archive = Archive::write(&cluster, 16).await;
+    let alice = Person::sign_up(cluster.node(4), "alice").await;
     healthy(&cluster, 1).await;
     done(&cluster, 1, &["spread"]);
     assert_eq!(whole(&healthy(&cluster, 4).await, 1), [1, 2, 3]);

@@ -44,7 +44,8 @@ impl Pebble {
             rove_tests::skipped("ACME", "only Linux has several loopback addresses");
             return None;
         }
-        let (program, dns) = (find("ACME", "pebble")?, find("ACME", "pebble-challtestsrv")?);
+        let program = find("ACME", "pebble")?;
+        let dns = find("ACME", "pebble-challtestsrv")?;
         let dir = tempfile::tempdir().unwrap();
         let mut pebble =
             Self { program, running: None, dns: None, first: reserve(UNUSED + 1), root: String::new(), dir };
@@ -55,7 +56,8 @@ impl Pebble {
         command.args(["-dns01", &pebble.at(DNS).to_string(), "-management", &pebble.at(DNS_MANAGEMENT).to_string()]);
         // Unknown names have no address, and only the nodes answer challenges.
         command.args(["-defaultIPv4=", "-defaultIPv6=", "-http01=", "-https01=", "-tlsalpn01="]);
-        let (log, ports) = (pebble.dir.path().join("dns.log"), [pebble.at(DNS_MANAGEMENT)]);
+        let log = pebble.dir.path().join("dns.log");
+        let ports = [pebble.at(DNS_MANAGEMENT)];
         pebble.dns = Some(Daemon::start(&mut command, log, &ports).await);
         Some(pebble)
     }
@@ -91,8 +93,8 @@ impl Pebble {
         tasks: &mut JoinSet<()>,
         is_revoked: impl Fn(&str) -> bool + Send + 'static,
     ) -> String {
-        let (own, listener) =
-            (std::fs::read_to_string(self.ca_file()).unwrap(), TcpListener::bind("127.0.0.1:0").await.unwrap());
+        let own = std::fs::read_to_string(self.ca_file()).unwrap();
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("https://{}", listener.local_addr().unwrap());
         let at = |path| format!("https://{}/{path}", self.at(DIRECTORY));
         let directory = json!({
@@ -143,7 +145,9 @@ impl Pebble {
 
     /// Returns `[acme]` for a node.
     pub(crate) fn table(&self, node: u8) -> String {
-        let (directory, ca_file, listen) = (self.directory(), json!(self.ca_file()), self.listen(node));
+        let directory = self.directory();
+        let ca_file = json!(self.ca_file());
+        let listen = self.listen(node);
         format!(
             "[acme]\nemail = 'admin@chat.test'\ndirectory = '{directory}'\nca_file = {ca_file}\nlisten = '{listen}'\n"
         )

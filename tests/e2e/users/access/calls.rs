@@ -223,7 +223,8 @@ impl Cast {
     /// Returns the body of a request. Where a change is possible, the caller tries to become an
     /// owner.
     fn body(&self, who: Who, method: Method, which: Which) -> Vec<u8> {
-        let (conversation, account) = (self.conversation(who, which), self.account(which));
+        let conversation = self.conversation(who, which);
+        let account = self.account(which);
         let caller = self.caller(who).person.account();
         match method {
             Method::CreateDirect => CreateDirect { peer: account }.encode_body(),
@@ -249,11 +250,14 @@ impl Cast {
             // calls.
             Method::Block => Block { account, blocked: false }.encode_body(),
             Method::Report => {
-                let (events, reason, comment) = (Vec::new().into(), ReportReason::Spam, String::new());
+                let events = Vec::new().into();
+                let reason = ReportReason::Spam;
+                let comment = String::new();
                 Report { conversation, account, events, reason, comment }.encode_body()
             }
             Method::ReportWith => {
-                let (events, copies) = (Vec::new().into(), Vec::new().into());
+                let events = Vec::new().into();
+                let copies = Vec::new().into();
                 ReportWith::new(conversation, account, events, ReportReason::Spam, String::new(), copies).encode_body()
             }
             Method::ChangeSettings => {

@@ -36,7 +36,9 @@ impl App {
             _ => None,
         };
         let messages = items.iter().filter_map(message).filter(|(seq, _)| (first..=last).contains(seq)).collect();
-        let (account, conversation, is_fetched) = (READER, self.id, first <= before.floor);
+        let account = READER;
+        let conversation = self.id;
+        let is_fetched = first <= before.floor;
         // A timeline shows each event as it arrives. A fetched page waits for its edits.
         let known = if is_fetched && way != Way::Feed { before.head } else { before.cursor };
         CallEnd::Shown(Shown { account, conversation, way, is_fetched, first, last, known, messages })
@@ -58,7 +60,8 @@ impl App {
 
     /// Opens a conversation with a timeline, looks at it, scrolls both ways, and closes it.
     pub(super) async fn scroll(self, feed: FeedId, shows: Shows) -> Ended {
-        let (held, mut items) = (self.held(), Vec::new());
+        let held = self.held();
+        let mut items = Vec::new();
         self.api.0.call(Command::Open(self.id));
         self.api.0.call(Command::OpenFeed(feed, shows));
         let mut loaded = self.api.load_feed(feed, shows, PAGE).await;

@@ -240,7 +240,8 @@ impl Device {
     /// Lets the client core and the calls continue, until all of them wait.
     fn advance(&mut self, event: Option<Event>, context: &mut ClientContext<'_>) {
         self.process.set_time(context.now_us);
-        let (process, mut events) = (self.process.clone(), VecDeque::from_iter(event));
+        let process = self.process.clone();
+        let mut events = VecDeque::from_iter(event);
         loop {
             if let Some(action) = process.next_action() {
                 self.carry_out(action, &mut events, context);

@@ -45,9 +45,12 @@ impl Reader {
     fn act(&mut self, context: &mut ClientContext<'_>) {
         let is_side = context.rng.chance(600);
         let Some((id, head)) = self.any_group(is_side, context) else { return };
-        let (seq, name, is_set) = (Seq(context.rng.between(1, head.0)), context.name(), context.rng.chance(500));
+        let seq = Seq(context.rng.between(1, head.0));
+        let name = context.name();
+        let is_set = context.rng.chance(500);
         let flag = context.rng.pick(&[Flag::Archived, Flag::Favourite, Flag::MarkedUnread]).unwrap_or(Flag::Archived);
-        let (device, feed) = (&mut self.device, FeedId(name));
+        let device = &mut self.device;
+        let feed = FeedId(name);
         match context.rng.below(14) {
             0 | 1 => device.begin_in(id, App::load_older, context),
             2 | 3 => device.begin_in(id, |app| app.jump(seq), context),

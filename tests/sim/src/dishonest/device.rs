@@ -91,7 +91,8 @@ impl World {
 
     /// Starts the program of a device, unless it runs.
     pub(super) fn start(&mut self, at: usize) -> Checked {
-        let (device, bug) = (&mut self.devices[at], self.options.bug);
+        let device = &mut self.devices[at];
+        let bug = self.options.bug;
         if device.handset.is_on() {
             return Ok(());
         }
@@ -182,7 +183,8 @@ impl World {
         call: impl AsyncFnOnce(Api<Process>) -> Result<T, rove_client_core::error::Error>,
     ) -> Checked<Option<T>> {
         let Some(process) = self.process(at) else { return Ok(None) };
-        let (mut future, until_ms) = (Box::pin(call(Api(process))), self.now_ms() + PATIENCE_MS);
+        let mut future = Box::pin(call(Api(process)));
+        let until_ms = self.now_ms() + PATIENCE_MS;
         while self.process(at).is_some() && self.now_ms() < until_ms {
             let result = poll(future.as_mut());
             self.work(at)?;

@@ -27,7 +27,8 @@ impl World {
 
     /// Judges a true message when a device first shows it as encrypted.
     pub(super) fn judge_history(&mut self, at: usize, id: ConversationId, item: &TimelineItem) -> Checked {
-        let (Some(words), Some(seq)) = (item.text(), item.seq) else { return Ok(()) };
+        let Some(words) = item.text() else { return Ok(()) };
+        let Some(seq) = item.seq else { return Ok(()) };
         let text = &self.texts[words];
         let note = self.history_note(at, id, seq);
         if note.is_warning() && !self.server.disturbed.contains(&id) && !self.server.misdated.contains(&id) {

@@ -25,7 +25,9 @@ impl World {
         if item.notice().is_some_and(|notice| notice.accounts().contains(&NOBODY)) {
             broken("authentic", (at, id), "a forged notice is shown")?;
         }
-        let (Some(words), Some(seq), None) = (item.text(), item.seq, item.local) else { return Ok(false) };
+        let Some(words) = item.text() else { return Ok(false) };
+        let Some(seq) = item.seq else { return Ok(false) };
+        let None = item.local else { return Ok(false) };
         let stored = self.devices[at].handset.disk.written.event(id, seq).filter(|event| event.body == words);
         let stored_mark = stored.map(|event| Protection::of(&event));
         let mut mark = item.protection;
@@ -146,7 +148,8 @@ impl World {
     pub(super) fn judge_inheritance(&mut self, old: usize, new: usize) -> Checked {
         for id in self.devices[new].screen.views.keys().copied().collect::<Vec<_>>() {
             for item in self.timeline(new, id)? {
-                let (Some(words), Some(seq)) = (item.text(), item.seq) else { continue };
+                let Some(words) = item.text() else { continue };
+                let Some(seq) = item.seq else { continue };
                 let warns = |at: usize| {
                     let mut notices = self.devices[at].screen.views[&id].notices.range(..seq);
                     notices.any(|(_, notice)| notice.is_warning() && notice.accounts().contains(&item.author))

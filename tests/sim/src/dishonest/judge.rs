@@ -50,7 +50,8 @@ impl World {
     /// Looks at a device after an event.
     pub(super) fn judge(&mut self, at: usize) -> Checked {
         let Some(app) = &self.devices[at].app else { return Ok(()) };
-        let (mut seals, now_ms) = (Vec::new(), self.now_ms());
+        let mut seals = Vec::new();
+        let now_ms = self.now_ms();
         for operation in app.operations.try_iter().collect::<Vec<_>>() {
             let screen = &mut self.devices[at].screen;
             match operation {
@@ -128,7 +129,8 @@ impl World {
         for change in changes {
             change.apply(items);
         }
-        let (id, items) = (*id, items.clone());
+        let id = *id;
+        let items = items.clone();
         items.iter().try_for_each(|item| self.judge_item(at, id, item).map(drop))
     }
 

@@ -140,7 +140,8 @@ impl World {
     }
 
     fn check_keys(&self, at: usize) -> Checked {
-        let (screen, rules) = (&self.devices[at].screen, Rules::default());
+        let screen = &self.devices[at].screen;
+        let rules = Rules::default();
         let is_older = |made_ms: u64, limit_ms: u64| made_ms + limit_ms + DAY_MS / 2 < self.now_ms();
         if is_older(screen.packages_ms, rules.batch_ms) {
             return Err(Broken("renewed", format!("d{} keeps old key packages", at + 1)));

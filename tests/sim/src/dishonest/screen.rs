@@ -170,7 +170,8 @@ impl Screen {
 
     /// Returns the notice about an identity that the timeline lacks before `seq`.
     pub(super) fn lacks_notice(&self, id: ConversationId, identity: Identity, seq: Seq) -> Option<String> {
-        let (view, account) = (&self.views[&id], identity.0);
+        let view = &self.views[&id];
+        let account = identity.0;
         let is_stored = view.notices.range(..seq).any(|(_, notice)| notice.accounts().contains(&account));
         match view.readers.get(&identity) {
             // The other account of a direct conversation is no news.

@@ -166,7 +166,8 @@ impl World {
 
     /// Lets a device miss some events, and get them in another order.
     fn reorder(&mut self, id: ConversationId) -> Checked {
-        let (away, writer) = (self.any_member(id)?, self.any_member(id)?);
+        let away = self.any_member(id)?;
+        let writer = self.any_member(id)?;
         self.kill(away);
         (0..self.rng.between(1, 2)).try_for_each(|_| self.say(writer, id).map(drop))?;
         self.run_for(300)?;
@@ -267,7 +268,8 @@ impl World {
 
     /// Lets a user compare the safety number with that on a device of another account.
     fn verify(&mut self, at: usize, other: usize) -> Checked {
-        let (me, account) = (self.devices[at].screen.me, self.devices[other].screen.me);
+        let me = self.devices[at].screen.me;
+        let account = self.devices[other].screen.me;
         if me != account {
             let digits = needed(self.call(other, async |api| api.safety_number(me).await)?)?.digits;
             needed(self.call(at, async |api| api.verify_identity(account, &digits).await)?)?;

@@ -90,7 +90,8 @@ impl World {
             actions: 0,
             journal: Vec::new(),
         };
-        let (result, at_us) = (world.course(), world.queue.now_us());
+        let result = world.course();
+        let at_us = world.queue.now_us();
         let violations =
             Vec::from_iter(result.err().map(|Broken(invariant, what)| Violation { invariant, at_us, what }));
         let Self { server, cases, journal, log, .. } = world;

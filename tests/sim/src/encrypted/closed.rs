@@ -59,9 +59,11 @@ impl World {
             let stored = device.handset.disk.written.event(id, entry.event.seq);
             stored.is_some_and(|own| own.message_id == entry.event.message_id && own.content_type == ContentType::Text)
         };
-        let (mut has_group, mut is_last_resort) = (!joins, false);
+        let mut has_group = !joins;
+        let mut is_last_resort = false;
         for entry in log {
-            let (event, me) = (&entry.event, device.actor.device);
+            let event = &entry.event;
+            let me = device.actor.device;
             if let Some(record) = &entry.record {
                 let info = &record.info;
                 if joins && info.welcomed.iter().any(|one| one.device == me) {

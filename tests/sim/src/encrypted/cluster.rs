@@ -134,8 +134,11 @@ impl World {
     fn with_node(&mut self, id: NodeId, work: impl FnOnce(&mut Node, &mut Context<'_>)) -> Checked {
         let now_us = self.now_us();
         let Cluster { plan, nodes, applied_anywhere, .. } = &mut self.cluster;
-        let (node, rng, fired) = (&mut nodes[index(id)], &mut self.rng, &mut Fired::default());
-        let (peers, actions) = (Vec::new(), Vec::new());
+        let node = &mut nodes[index(id)];
+        let rng = &mut self.rng;
+        let fired = &mut Fired::default();
+        let peers = Vec::new();
+        let actions = Vec::new();
         let mut context =
             Context { now_us, rng, plan, bug: None, fired, applied_anywhere, peers, network: None, actions };
         work(node, &mut context);

@@ -86,7 +86,8 @@ impl World {
 
     /// Starts the program of a device, unless it runs. Its app opens some conversations.
     pub(super) fn start(&mut self, at: usize) -> Checked {
-        let (device, bug) = (&mut self.devices[at], self.options.bug);
+        let device = &mut self.devices[at];
+        let bug = self.options.bug;
         if device.handset.is_on() {
             return Ok(());
         }
@@ -190,7 +191,8 @@ impl World {
 
     /// Gives the core an event, and carries out its actions.
     pub(super) fn handle(&mut self, at: usize, event: ClientEvent) -> Checked {
-        let (now_ms, mut events) = (self.now_ms(), VecDeque::from([event]));
+        let now_ms = self.now_ms();
+        let mut events = VecDeque::from([event]);
         self.shared.get().now_ms = now_ms;
         while let Some(event) = events.pop_front() {
             let now = Now { clock_ms: now_ms, wall_ms: now_ms, random: self.rng.bytes() };

@@ -217,7 +217,8 @@ impl World {
     }
 
     fn committed(&mut self, entry: &mut Entry, commit: Commit) -> Checked {
-        let (id, record) = (commit.conversation, commit.record);
+        let id = commit.conversation;
+        let record = commit.record;
         self.count(Case::Commit);
         if record.info.restarts && record.info.previous > 0 {
             self.count(Case::Restart);
@@ -439,7 +440,8 @@ impl World {
         // An idle device may not have noticed a reset yet.
         recovered.retain(|at| self.ledger.members.contains(at));
         for at in recovered {
-            let (account, had_all) = (self.devices[at].actor.account, self.ledger.excuses.remove(&(at, None)));
+            let account = self.devices[at].actor.account;
+            let had_all = self.ledger.excuses.remove(&(at, None));
             for id in self.ledger.conversations.clone() {
                 let Some(view) = self.truth.view(id, account)? else { continue };
                 if view.member.is_member() && view.standing(account).is_none() {

@@ -136,7 +136,9 @@ impl Wrapped {
         if sabotage == Some(Fault::InvalidCommit) {
             (proposal.commit, proposal.welcome) = (spoiled(&proposal.commit), spoiled(&proposal.welcome));
         }
-        let (commit, welcome, at_ms) = (proposal.commit.clone(), proposal.welcome.clone(), shared.now_ms);
+        let commit = proposal.commit.clone();
+        let welcome = proposal.welcome.clone();
+        let at_ms = shared.now_ms;
         shared.made.push(Made { commit, welcome, at_ms, sabotage, victim });
         Ok(proposal)
     }

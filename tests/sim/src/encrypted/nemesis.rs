@@ -194,7 +194,8 @@ impl World {
     fn restore_cluster(&mut self) -> Checked {
         let Some(backup) = self.backup.take() else {
             self.note("the cluster is backed up");
-            let (state, time_ms) = (self.truth.store.clone(), self.now_ms());
+            let state = self.truth.store.clone();
+            let time_ms = self.now_ms();
             self.run_for_up_to(300)?;
             self.backup = Some(Backup { state, directory: self.truth.directory.clone(), time_ms });
             return Ok(());

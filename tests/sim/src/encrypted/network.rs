@@ -54,7 +54,8 @@ impl World {
             requests: BTreeMap::new(),
             opened: BTreeSet::new(),
         };
-        let (id, at_us) = (self.network.sessions.len() as u64 + 1, self.arrival_us());
+        let id = self.network.sessions.len() as u64 + 1;
+        let at_us = self.arrival_us();
         self.network.sessions.insert(id, session);
         self.queue.at(at_us, Event::Down(id, ClientEvent::Connected { connection, early: None }));
         Some(id)

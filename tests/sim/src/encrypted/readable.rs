@@ -77,7 +77,8 @@ impl World {
 
     pub(super) fn post_refused(&mut self, at: usize, tag: Option<PostTag>, code: ErrorCode) -> Checked {
         let Some(post) = tag.and_then(|tag| self.ledger.posts.get(&tag)) else { return Ok(()) };
-        let (device, number) = (&self.devices[at], post.number);
+        let device = &self.devices[at];
+        let number = post.number;
         if device.is_honest() && !device.is_lost && !self.ledger.may_refuse(post, device.actor.account, code) {
             return broken(format!("d{at} has refused post {number} with {code:?}, without a reason"));
         }
@@ -94,8 +95,8 @@ impl World {
         self.expire()?;
         let restored_ms = self.truth.directory.restore()?.map_or(0, |row| row.restored_ms);
         for at in self.devices_that(|device| device.is_honest() && !device.is_lost) {
-            let (rows, is_complete) =
-                (&self.devices[at].handset.disk.written, is_calm && self.devices[at].is_running());
+            let rows = &self.devices[at].handset.disk.written;
+            let is_complete = is_calm && self.devices[at].is_running();
             // A store that does not know of a restore has other logs.
             if !is_complete && rows.restored_ms() != restored_ms {
                 continue;
@@ -118,7 +119,8 @@ impl World {
 
     /// Returns whether a device has a post with its text. Fails if it must and does not.
     fn is_opened(&self, at: usize, id: ConversationId, entry: &Entry) -> Checked<bool> {
-        let (event, name) = (&entry.event, || format!("event {} of {}", entry.event.seq, self.ledger.name(id)));
+        let event = &entry.event;
+        let name = || format!("event {} of {}", entry.event.seq, self.ledger.name(id));
         let Some(post) = self.ledger.post_of(event).filter(|post| !post.text.is_empty()) else { return Ok(false) };
         let stored = self.devices[at].handset.disk.written.event(id, event.seq);
         if let Some(stored) = stored.as_ref().filter(|stored| stored.content_type == ContentType::Text) {

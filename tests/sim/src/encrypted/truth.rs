@@ -47,7 +47,8 @@ pub(super) struct Truth {
 impl Truth {
     fn load(store: MemoryStore, directory: MemoryDirectory) -> Checked<Self> {
         let machines = PARTITIONS.iter().map(|partition| PartitionMachine::load(&store, *partition));
-        let (machines, directory_machine) = (machines.collect::<Result<_, _>>()?, DirectoryMachine::load(&directory)?);
+        let machines = machines.collect::<Result<_, _>>()?;
+        let directory_machine = DirectoryMachine::load(&directory)?;
         Ok(Self { store, directory, machines, directory_machine, signed_in: None })
     }
 
@@ -58,7 +59,9 @@ impl Truth {
 
     /// Restores a backup, as `rove-server restore` does.
     pub(super) fn restored(backup: Backup, devices: &[Actor], now_ms: u64) -> Checked<Self> {
-        let (store, mut directory, mut blocked) = (backup.state, backup.directory, Blocked::default());
+        let store = backup.state;
+        let mut directory = backup.directory;
+        let mut blocked = Blocked::default();
         for actor in devices {
             let revoked = directory.device(actor.device)?.filter(|row| row.revoked_ms.is_some());
             blocked.devices.extend(revoked.map(|row| row.id));
@@ -75,14 +78,16 @@ impl Truth {
     }
 
     fn apply(&mut self, partition: PartitionId, entry: &[u8]) -> Checked<Vec<Effect>> {
-        let (machine, mut effects) = (&mut self.machines[usize::from(partition.0 - 1)], Vec::new());
+        let machine = &mut self.machines[usize::from(partition.0 - 1)];
+        let mut effects = Vec::new();
         machine.apply(&self.store, machine.applied() + 1, entry, &mut effects)?;
         self.store.write(&machine.take_batch())?;
         Ok(effects)
     }
 
     fn apply_to_directory(&mut self, entry: &[u8]) -> Checked {
-        let (machine, mut effects) = (&mut self.directory_machine, Vec::new());
+        let machine = &mut self.directory_machine;
+        let mut effects = Vec::new();
         machine.apply(&mut self.directory, machine.applied() + 1, entry, &mut effects)?;
         for effect in effects {
             if let DirectoryEffect::Answer { outcome: DirectoryOutcome::SignedIn { account, device }, .. } = effect {
@@ -110,7 +115,8 @@ impl World {
         }
         let Batch { time_ms, commands } = Batch::decode(entry)?;
         for envelope in commands {
-            let (command, entry) = (envelope.command.clone(), Batch { time_ms, commands: vec![envelope] }.encode());
+            let command = envelope.command.clone();
+            let entry = Batch { time_ms, commands: vec![envelope] }.encode();
             if partition == DIRECTORY {
                 self.truth.apply_to_directory(&entry)?;
                 self.note_leaves()?;

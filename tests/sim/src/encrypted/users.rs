@@ -126,7 +126,8 @@ impl World {
 
     /// Creates an encrypted group that has each other account in `permille` of 1,000 cases.
     fn create_group(&mut self, at: usize, permille: u64) -> Checked {
-        let (me, mut accounts) = (self.devices[at].actor.account, self.accounts());
+        let me = self.devices[at].actor.account;
+        let mut accounts = self.accounts();
         accounts.retain(|account| *account != me && self.rng.chance(permille));
         let members = accounts.into_iter().map(|account| MemberChange { account, role: Role::Owner }).collect();
         let create = CreateGroupWith::new(self.rng.bytes(), "group".to_owned(), members, false, true);
@@ -135,7 +136,8 @@ impl World {
 
     /// Begins a direct conversation, often with a plain message, and mostly encrypts it.
     fn create_direct(&mut self, at: usize) -> Checked {
-        let (me, mut accounts) = (self.devices[at].actor.account, self.accounts());
+        let me = self.devices[at].actor.account;
+        let mut accounts = self.accounts();
         accounts.retain(|account| *account != me);
         let Some(peer) = self.rng.pick(&accounts) else { return Ok(()) };
         let id = ConversationId::direct(me, peer);
@@ -203,7 +205,8 @@ impl World {
         let Some(conversation) = self.any_conversation(at, |conv| conv.row.kind == ConversationKind::Group) else {
             return Ok(());
         };
-        let (accounts, mut outside) = (self.accounts(), Vec::new());
+        let accounts = self.accounts();
+        let mut outside = Vec::new();
         for account in &accounts {
             if self.truth.view(conversation, *account)?.is_none_or(|view| !view.member.is_member()) {
                 outside.push(*account);
@@ -223,7 +226,8 @@ impl World {
 
     /// Notes a new post in the ledger. Returns its tag, and its text if it `has_text`.
     fn compose(&mut self, at: usize, id: ConversationId, has_text: bool) -> (PostTag, String) {
-        let (tag, number) = (PostTag(self.rng.bytes()), self.ledger.posts.len());
+        let tag = PostTag(self.rng.bytes());
+        let number = self.ledger.posts.len();
         let is_encrypted = self.devices[at].conversation(id, Conversation::is_encrypted) == Some(true);
         let text = match (has_text, is_encrypted) {
             (false, _) => String::new(),

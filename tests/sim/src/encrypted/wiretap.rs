@@ -47,7 +47,9 @@ impl World {
     }
 
     fn request(&mut self, id: SessionId, mut sent: Frames, mut request: Request) -> Checked {
-        let (device, method, body) = (self.network.sessions[&id].device, request.method, request.body.clone());
+        let device = self.network.sessions[&id].device;
+        let method = request.method;
+        let body = request.body.clone();
         if ![Method::MarkDelivered, Method::Watch, Method::GetProfiles].contains(&method) {
             self.note(format_args!("d{device} asks {method:?}"));
         }

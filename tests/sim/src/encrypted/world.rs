@@ -72,7 +72,10 @@ pub(super) struct World {
 impl World {
     /// Returns the report, and the text of the log.
     pub(super) fn run(options: Options, log: ActionLog) -> (Report, String) {
-        let (shared, mut journal, mut actions, mut at_us) = (Shared::default(), Vec::new(), String::new(), 0);
+        let shared = Shared::default();
+        let mut journal = Vec::new();
+        let mut actions = String::new();
+        let mut at_us = 0;
         let result = Self::new(options, shared.clone(), log).and_then(|mut world| {
             let result = world.course();
             (at_us, journal, actions) = (world.queue.now_us(), world.journal, world.log.into_text());

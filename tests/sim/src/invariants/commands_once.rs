@@ -72,7 +72,8 @@ mod tests {
 
     #[test]
     fn every_command_is_in_the_log_once_and_in_order() {
-        let (node, partition) = (NodeId(1), PartitionId(1));
+        let node = NodeId(1);
+        let partition = PartitionId(1);
         let taken = |ticket| Record::Taken { node, partition, ticket };
         let command = |ticket| Record::Command { partition, node, ticket };
         let run = |records: &[Record]| verdict(CommandsOnce::default(), records);

@@ -15,7 +15,8 @@ impl Invariant for Lists {
         let Record::List { client, shown, in_logs } = record else { return Ok(()) };
         for id in shown.iter().chain(in_logs).map(|listed| listed.conversation) {
             let find = |list: &[Listed]| list.iter().find(|listed| listed.conversation == id).copied();
-            let (shown, in_log) = (find(shown), find(in_logs));
+            let shown = find(shown);
+            let in_log = find(in_logs);
             if shown != in_log {
                 return Err(format!("client {} shows {shown:?}, but the log has {in_log:?}", client.0));
             }

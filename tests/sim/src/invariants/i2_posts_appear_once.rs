@@ -25,7 +25,9 @@ pub(super) struct Once {
 
 impl Once {
     fn found(&mut self, conversation: ConversationId, seq: Seq, message: &Message) -> Result<(), String> {
-        let (writer, post_no, body) = (message.writer, message.post_no, message.digest);
+        let writer = message.writer;
+        let post_no = message.post_no;
+        let body = message.digest;
         if post_no == PostNo(0) {
             return Ok(());
         }

@@ -22,7 +22,8 @@ impl Linearizable {
     }
 
     fn ended(&mut self, call: u64, head: Option<Seq>) -> Result<(), String> {
-        let (Some((conversation, floor)), Some(head)) = (self.requested.remove(&call), head) else { return Ok(()) };
+        let Some((conversation, floor)) = self.requested.remove(&call) else { return Ok(()) };
+        let Some(head) = head else { return Ok(()) };
         if head < floor {
             return Err(format!("read {call} of {conversation} returned {head}, but seq {floor} was known before"));
         }

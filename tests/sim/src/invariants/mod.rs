@@ -120,7 +120,8 @@ mod example {
     }
 
     pub(super) fn sent(no: u64) -> Record {
-        let (client, conversation) = (ClientId(1), TARGET);
+        let client = ClientId(1);
+        let conversation = TARGET;
         Record::PostSent { client, conversation, writer: WRITER, post_no: PostNo(no), digest: no * 100 }
     }
 

@@ -15,7 +15,8 @@ pub(super) struct Pages(Logs);
 
 impl Pages {
     fn check(&self, shown: &Shown) -> Result<(), String> {
-        let (member, mut messages) = ((shown.conversation, shown.account), shown.messages.iter().peekable());
+        let member = (shown.conversation, shown.account);
+        let mut messages = shown.messages.iter().peekable();
         for (seq, message) in self.0.visible(member, (shown.first, shown.last), LoggedKind::Message) {
             match messages.next_if(|(next, _)| *next == seq) {
                 Some((_, Some(text))) if !self.texts(shown, seq, message.digest).contains(text) => {
@@ -30,7 +31,8 @@ impl Pages {
 
     /// Returns the texts that a message may show.
     fn texts(&self, shown: &Shown, seq: Seq, first: u64) -> Vec<u64> {
-        let (member, mut texts) = ((shown.conversation, shown.account), vec![first]);
+        let member = (shown.conversation, shown.account);
+        let mut texts = vec![first];
         let mut lacked = self.0.last_edit(shown.conversation, seq);
         for (at, edit) in self.0.visible(member, (seq, Seq(u64::MAX - 1)), LoggedKind::Edit(seq)) {
             if at <= shown.known {

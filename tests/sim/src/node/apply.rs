@@ -36,7 +36,10 @@ impl Running {
         let Some(Machine::Conversations(machine)) = self.machines.get_mut(&partition) else {
             return Err(format!("partition {partition} has no whole replica here").into());
         };
-        let (after, mut effects, mut ends, mut term) = (machine.applied(), Vec::new(), Vec::new(), 0);
+        let after = machine.applied();
+        let mut effects = Vec::new();
+        let mut ends = Vec::new();
+        let mut term = 0;
         for entry in entries {
             let data = planted(self.id, partition, &entry.data, &self.store, context);
             machine.apply(&self.store, entry.index, &data, &mut effects)?;
@@ -44,7 +47,8 @@ impl Running {
             term = entry.term;
             applied(self.id, partition, &entry, machine.state_hash(), context)?;
         }
-        let (index, state_hash) = (machine.applied(), machine.state_hash());
+        let index = machine.applied();
+        let state_hash = machine.state_hash();
         let mut batch = machine.take_batch();
         if context.bug == Some(Bug::SeqReused) {
             let store = &self.store;
@@ -80,7 +84,9 @@ impl Running {
         if !context.plan.is_spread || partition == DIRECTORY {
             return;
         }
-        let (node, index, holding) = (self.id, self.applied(partition), self.holding(partition));
+        let node = self.id;
+        let index = self.applied(partition);
+        let holding = self.holding(partition);
         let Sum { shared, history } = self.thin.sums.of(partition);
         if holding == Holding::Thin && history != 0 {
             context.record(Record::Wrong { what: format!("node {node} has history in thin partition {partition}") });
@@ -99,12 +105,15 @@ impl Running {
         context: &mut Context<'_>,
     ) -> Served<Vec<u64>> {
         if context.plan.is_spread {
-            let (node, last, effects) = (self.id, self.applied(partition), effect_digests(&effects));
+            let node = self.id;
+            let last = self.applied(partition);
+            let effects = effect_digests(&effects);
             context.record(Record::Published { node, partition, after, last, effects });
         }
         self.publish_to_inboxes(partition, &effects, context)?;
         self.record_effects(partition, &effects, context)?;
-        let (changed, mut answered) = (self.publish_to_streams(&effects), Vec::new());
+        let changed = self.publish_to_streams(&effects);
+        let mut answered = Vec::new();
         // A stream may send an event before the answer to its post.
         if context.rng.chance(200) {
             self.wake_streams(&changed, context)?;
@@ -138,7 +147,8 @@ impl Running {
                 }
                 Effect::Read { conversation, account, read, .. } => {
                     let head = read::conversation(&self.store, partition, conversation)?.map_or(read, |row| row.head);
-                    let (client, node) = (None, Some(self.id));
+                    let client = None;
+                    let node = Some(self.id);
                     context.record(Record::Receipt { client, node, conversation, account, read, head });
                 }
                 _ => {}
@@ -156,7 +166,8 @@ impl Running {
         let ConversationCommand::FencedPost { conversation, post, .. } = command else { return None };
         let row = read::conversation(&self.store, partition, *conversation).ok()??;
         let seq = Seq(row.head.0 + self.core.status(partition)?.waiting as u64);
-        let (post_no, message_id) = (Post::decode_body(post.clone()).ok()?.post_no, row.last_message_id);
+        let post_no = Post::decode_body(post.clone()).ok()?.post_no;
+        let message_id = row.last_message_id;
         Some(ConversationOutcome::Posted(PostedOutcome { post_no, seq, message_id, time_ms: 0, read: false }))
     }
 }
@@ -173,7 +184,9 @@ pub(super) fn applied(
     state: u64,
     context: &mut Context<'_>,
 ) -> Served {
-    let (index, term, digest) = (entry.index, entry.term, xxhash_rust::xxh3::xxh3_64(&entry.data));
+    let index = entry.index;
+    let term = entry.term;
+    let digest = xxhash_rust::xxh3::xxh3_64(&entry.data);
     context.record(Record::Applied { node, partition, index, term, digest, state });
     let anywhere = context.applied_anywhere.entry(partition).or_default();
     if index > *anywhere {

@@ -63,7 +63,8 @@ impl Node {
             return Ok(None);
         }
         let Some(running) = &mut self.running else { return Ok(None) };
-        let (after, before) = (running.applied(partition), running.holding(partition));
+        let after = running.applied(partition);
+        let before = running.holding(partition);
         let Change { events, batch, effects, holding, .. } = running.run_copier(partition, work, context)?;
         running.thin.recent.write(&events);
         running.write_rows(&batch, context)?;
@@ -96,7 +97,8 @@ impl Node {
             _ => {}
         }
         let answered = running.publish(partition, after, effects, context)?;
-        let (index, state_hash) = (running.applied(partition), running.state_hash(partition));
+        let index = running.applied(partition);
+        let state_hash = running.state_hash(partition);
         Ok(Some(Applied { index, term, state_hash, answered, results: Vec::new(), holding }))
     }
 

@@ -45,7 +45,8 @@ impl Running {
         let Some(Machine::Directory(machine)) = self.machines.get_mut(&DIRECTORY) else {
             return Err("there is no directory".into());
         };
-        let (mut effects, mut term) = (Vec::new(), 0);
+        let mut effects = Vec::new();
+        let mut term = 0;
         for entry in entries {
             let result = machine.apply(&mut self.directory, entry.index, &entry.data, &mut effects);
             result?;

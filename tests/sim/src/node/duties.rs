@@ -84,7 +84,9 @@ impl Watch {
         // The server knows how long its request and the answer took together.
         let took_us = now_us - report.at_us;
         if took_us < PROMPT_US {
-            let (at_us, wall_ms, time_ms) = (now_us - took_us / 2, report.wall_ms, report.time_ms);
+            let at_us = now_us - took_us / 2;
+            let wall_ms = report.wall_ms;
+            let time_ms = report.time_ms;
             self.clocks.insert(from, Reading { at_us, wall_ms, time_ms });
         }
         self.reports.insert(from, (now_us, report));
@@ -210,7 +212,8 @@ impl Node {
         let run = self.write_runs();
         let Some(running) = &mut self.running else { return };
         self.state_lost &= running.is_restoring();
-        let (now_us, nodes) = (context.now_us, running.map.all_present().count());
+        let now_us = context.now_us;
+        let nodes = running.map.all_present().count();
         let wall_ms = self.clocks.wall_ms(now_us);
         let mut clocks = running.clocks(wall_ms, nodes, now_us);
         let knew = running.steady.known_ms(running.now.clock).is_some();

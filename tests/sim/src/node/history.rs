@@ -38,7 +38,9 @@ pub(super) struct StateView<'a> {
 
 impl<'a> StateView<'a> {
     fn new(node: &'a Running, context: &'a Context<'_>) -> Self {
-        let (peers, bug, now_us) = (&context.peers, context.bug, context.now_us);
+        let peers = &context.peers;
+        let bug = context.bug;
+        let now_us = context.now_us;
         Self { node, peers, bug, now_us, records: RefCell::default(), answered: RefCell::default() }
     }
 
@@ -53,7 +55,8 @@ impl<'a> StateView<'a> {
 
     /// Notes that a read has found exactly these rows in a range of a history table.
     fn note(&self, partition: PartitionId, (from, to): (Vec<u8>, Vec<u8>), rows: Vec<(Vec<u8>, u64)>) {
-        let (node, index) = (self.node.id, self.node.applied(partition));
+        let node = self.node.id;
+        let index = self.node.applied(partition);
         self.records.borrow_mut().push(Record::HistoryRead { node, partition, index, from, to, rows });
     }
 
@@ -126,7 +129,8 @@ impl StateRead for StateView<'_> {
         if from >= to || !history::is_history(from) {
             return self.thin().scan(from, to, descending, visit);
         }
-        let (mut range, mut rows) = ((from.to_vec(), to.to_vec()), Vec::new());
+        let mut range = (from.to_vec(), to.to_vec());
+        let mut rows = Vec::new();
         self.thin().scan(from, to, descending, &mut |key, value| {
             rows.push((key.to_vec(), xxh3_64(value)));
             let goes_on = visit(key, value);
@@ -158,7 +162,8 @@ impl Running {
     ) -> Result<Result<T, ErrorCode>, ReadError> {
         let view = StateView::new(self, context);
         let result = read(&view);
-        let (records, answered) = (view.records.into_inner(), view.answered.into_inner());
+        let records = view.records.into_inner();
+        let answered = view.answered.into_inner();
         for record in records {
             context.record(record);
         }
@@ -188,7 +193,8 @@ impl Running {
 
     /// Reads the events from a seq on in one of several ways, only for the checker.
     pub(super) fn probe(&self, id: ConversationId, seq: Seq, context: &mut Context<'_>) -> Result<(), ReadError> {
-        let (partition, way) = (self.shards.of_conversation(id), context.rng.below(4));
+        let partition = self.shards.of_conversation(id);
+        let way = context.rng.below(4);
         let probe = |state: &StateView<'_>| match way {
             0 => read::event(state, partition, id, seq).map(drop),
             1 => read::events(state, partition, id, seq, Seq(seq.0 + PROBED), usize::MAX).map(drop),

@@ -127,7 +127,8 @@ impl Running {
         for frame in sent.frames {
             let Some(InboxUp::InboxOpen(open)) = InboxUp::decode(frame)? else { continue };
             let inbox = Inbox::new(sent.actor.account, &open, &self.inboxes.published);
-            let (key, dirty) = ((session, sent.stream), Dirty::new(context.now_us / 1_000));
+            let key = (session, sent.stream);
+            let dirty = Dirty::new(context.now_us / 1_000);
             self.inboxes.streams.insert(session, Stream { key, actor: sent.actor, inbox, dirty, reading: None });
         }
         self.poll_inbox(session, context);
@@ -158,7 +159,8 @@ impl Running {
     pub(super) fn wake_inbox(&mut self, session: SessionId, context: &mut Context<'_>) -> Result<(), ReadError> {
         let Some(mut stream) = self.inboxes.streams.remove(&session) else { return Ok(()) };
         let Stream { key, actor, inbox, reading, .. } = &mut stream;
-        let (published, now_ms) = (&self.inboxes.published, context.now_us / 1_000);
+        let published = &self.inboxes.published;
+        let now_ms = context.now_us / 1_000;
         match reading.take_if(|(_, at_us)| *at_us <= context.now_us) {
             Some((Step::Search(mut search), _)) => {
                 match self.read_state(context, |state| search.page(state, published))? {
@@ -195,7 +197,8 @@ impl Running {
         effects: &[Effect],
         context: &mut Context<'_>,
     ) -> Result<(), ReadError> {
-        let (changes, Inboxes { published, streams, .. }) = (Changes::of(effects), &mut self.inboxes);
+        let changes = Changes::of(effects);
+        let Inboxes { published, streams, .. } = &mut self.inboxes;
         published.record(partition, &changes, |id, followed| {
             let mut found = Vec::new();
             audience(&members(&self.store, partition, id).ok()?, followed, &mut |account| found.push(account));

@@ -174,8 +174,10 @@ impl Node {
     pub fn meet(&mut self, other: &mut Self) -> Result<(), FormationError> {
         let Some(first) = self.greeting() else { return Ok(()) };
         let Some(second) = other.greeting() else { return Ok(()) };
-        let (about_first, about_second) = (other.greet(self.id, &first), self.greet(other.id, &second));
-        let (about_first, about_second) = (about_first?, about_second?);
+        let about_first = other.greet(self.id, &first);
+        let about_second = self.greet(other.id, &second);
+        let about_first = about_first?;
+        let about_second = about_second?;
         self.admitted_by(other.id, &second, about_first);
         other.admitted_by(self.id, &first, about_second);
         Ok(())

@@ -238,14 +238,16 @@ impl Node {
         let map = formation.and_then(Formation::map).cloned().map(Arc::new).ok_or("there is no member map")?;
         let mut logs = self.data.log.recover(context.now_us)?;
         let store = self.data.flushed.clone();
-        let (mut machines, mut found) = (BTreeMap::new(), Vec::new());
+        let mut machines = BTreeMap::new();
+        let mut found = Vec::new();
         for partition in context.plan.all_partitions() {
             let machine = if partition == DIRECTORY {
                 Machine::Directory(DirectoryMachine::load(&self.data.checkpoint).map_err(|error| error.to_string())?)
             } else {
                 Machine::load(&store, partition).map_err(|error| error.to_string())?
             };
-            let (durable, state_hash) = (machine.applied(), machine.state_hash());
+            let durable = machine.applied();
+            let state_hash = machine.state_hash();
             let installed = self.data.installed.get(&partition).cloned();
             let log = logs.remove(&partition).unwrap_or_default();
             let applied = if context.bug == Some(Bug::LostStateServed) { log.truncated.index } else { 0 };

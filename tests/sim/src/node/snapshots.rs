@@ -175,7 +175,8 @@ fn due(delay: u64, partition: PartitionId, due: Due, context: &mut Context<'_>) 
 /// Returns all rows of a partition. Their keys begin with its number.
 fn rows_of(store: &MemoryStore, partition: PartitionId) -> Served<Rows> {
     let mut rows = Rows::new();
-    let (from, to) = (partition.0.to_be_bytes(), (partition.0 + 1).to_be_bytes());
+    let from = partition.0.to_be_bytes();
+    let to = (partition.0 + 1).to_be_bytes();
     let scanned = store.scan(&from, &to, false, &mut |key, value| {
         rows.push((Bytes::copy_from_slice(key), Bytes::copy_from_slice(value)));
         true
@@ -421,7 +422,8 @@ impl Node {
         }
         self.data.installed.insert(partition, install.clone());
         let Some(running) = &mut self.running else { return Ok(()) };
-        let (index, term) = (install.index, install.term);
+        let index = install.index;
+        let term = install.term;
         let state = running.state_hash(partition);
         context.record(Record::Installed { node: self.id, partition, index, term, state });
         due(context.rng.between(100, 5_000), partition, Due::Installed, context);

@@ -97,7 +97,8 @@ impl Running {
     /// Ends the installation of a state, and starts the next one.
     pub(super) fn installed(&mut self, partition: PartitionId, context: &mut Context<'_>) {
         let number = self.core.writer_of(partition);
-        let (state_hash, holding) = (self.state_hash(partition), self.holding(partition));
+        let state_hash = self.state_hash(partition);
+        let holding = self.holding(partition);
         self.notify_core(Event::Installed { partition, state_hash, holding });
         self.writers[number].installing = None;
         self.next_install(number, context);

@@ -58,7 +58,9 @@ impl World {
     fn act_for_client(&mut self, client: usize, action: ClientAction) {
         match action {
             ClientAction::Connect(session, node) => {
-                let (boot, to_node, to_client) = (self.node(node).boot, Direction::default(), Direction::default());
+                let boot = self.node(node).boot;
+                let to_node = Direction::default();
+                let to_client = Direction::default();
                 let connection = ClientConnection { client, node, boot, to_node, to_client, in_use: true };
                 self.client_connections.insert(session, connection);
             }

@@ -76,7 +76,8 @@ impl World {
         nonce: [u8; 16],
     ) -> Result<ConversationCommand, ReadError> {
         if read::conversation(&self.truth.store, partition, conversation)?.is_none() {
-            let (title, members) = ("deletions".to_owned(), Vec::new());
+            let title = "deletions".to_owned();
+            let members = Vec::new();
             return Ok(ConversationCommand::CreateGroup { actor: AUTHOR, nonce, title, members });
         }
         let due = read::expired(&self.truth.store, partition, EPOCH_MS + self.queue.now_us() / 1_000, usize::MAX)?;
@@ -111,7 +112,8 @@ impl World {
             body: body.into(),
             extensions: Extensions::default(),
         };
-        let (writer, post) = (WriterId(self.rng.bytes()), post.encode_body().into());
+        let writer = WriterId(self.rng.bytes());
+        let post = post.encode_body().into();
         ConversationCommand::Post { conversation, actor: AUTHOR, writer, post }
     }
 }

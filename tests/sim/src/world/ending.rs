@@ -44,8 +44,8 @@ impl World {
 
     /// Returns a client's view of its group on the first node that runs.
     fn view(&self, client: &Client) -> Option<View> {
-        let (store, id) =
-            (self.true_store().or_else(|| self.nodes.iter().find_map(Node::store))?, client.conversation());
+        let store = self.true_store().or_else(|| self.nodes.iter().find_map(Node::store))?;
+        let id = client.conversation();
         View::read(store, ShardMap::even(self.plan.partitions).of_conversation(id), id, client.account()).ok()?
     }
 
@@ -82,7 +82,8 @@ impl World {
         }
         for (number, client) in self.clients.iter().enumerate() {
             if self.has_read_all(client) {
-                let (id, head) = (ClientId(number as u64), self.heads.get(&client.conversation()));
+                let id = ClientId(number as u64);
+                let head = self.heads.get(&client.conversation());
                 // The log of an account that has left ends with its departure.
                 let rest = head.map(|&to| Record::Withheld { client: id, from: client.cursor().next(), to });
                 if self.has_left(client) {
@@ -104,7 +105,9 @@ impl World {
         }
         lines.extend(self.lasting.iter().map(|lasting| format!("{lasting:?}, distances {:?}", self.plan.distances_us)));
         for node in &self.nodes {
-            let (id, is_running, quarantined) = (node.id, node.is_running(), node.quarantined);
+            let id = node.id;
+            let is_running = node.is_running();
+            let quarantined = node.quarantined;
             lines.push(format!("node {id}: running {is_running}, quarantined {quarantined}, waits {:?}", node.waits()));
             for (partition, target) in node.status().unwrap_or_default() {
                 lines.push(format!("  partition {partition}: {target:?}"));

@@ -30,7 +30,8 @@ fn from_log(
     device: &Device,
     id: ConversationId,
 ) -> Result<Option<Listed>, ReadError> {
-    let (partition, account) = (shards.of_conversation(id), device.actor.account);
+    let partition = shards.of_conversation(id);
+    let account = device.actor.account;
     let Some(member) = read::member(store, partition, id, account)? else { return Ok(None) };
     let stored = read::events(store, partition, id, Seq(1), Seq(u64::MAX - 1), usize::MAX)?;
     let visible = stored.iter().filter(|event| member.may_see(event.seq));

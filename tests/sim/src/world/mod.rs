@@ -258,7 +258,8 @@ impl World {
         if !self.checker.has_failed() {
             self.heal();
             let begun_us = self.queue.now_us();
-            let (mut all_may_post_since, mut is_settled) = (begun_us, false);
+            let mut all_may_post_since = begun_us;
+            let mut is_settled = false;
             let cursors: Vec<Seq> = self.clients.iter().map(Client::cursor).collect();
             while self.queue.now_us() < begun_us + self.heals_within_us() && !self.checker.has_failed() {
                 // A client may still wait for its group, or for its next attempt to connect.

@@ -64,7 +64,8 @@ impl World {
         if self.side_groups == 0 || self.rng.chance(if self.reader.is_some() { 120 } else { 250 }) {
             self.side_groups += 1;
             accounts.retain(|other| *other == account || self.rng.chance(800));
-            let (nonce, members) = (nonce(self.side_groups), accounts.iter().map(|one| (*one, Role::Member)).collect());
+            let nonce = nonce(self.side_groups);
+            let members = accounts.iter().map(|one| (*one, Role::Member)).collect();
             let create =
                 ConversationCommand::CreateGroup { actor: OWNER, nonce, title: SIDE_TITLE.to_owned(), members };
             return (ConversationId::group(OWNER.account, nonce), create);

@@ -107,8 +107,8 @@ impl World {
 
     /// Takes all votes from a node until a time, whether or not the groups have followed by then.
     fn move_votes(&mut self, id: NodeId, back_us: u64) {
-        let (others, replicas): (BTreeSet<_>, _) =
-            (self.map.members().filter(|node| *node != id).collect(), usize::from(self.map.replicas));
+        let others: BTreeSet<_> = self.map.members().filter(|node| *node != id).collect();
+        let replicas = usize::from(self.map.replicas);
         if self.map.spread && others.len() >= replicas && self.may_change(None) {
             self.spreading.back = Some((self.map.placement.clone(), back_us));
             self.change(Fault::MovedVotes, Ok(self.placed(self.map.placement.next(&others, replicas))));
@@ -161,7 +161,8 @@ impl World {
             let nodes = |holding| statuses.iter().filter(move |(_, all)| all[&partition].holding == holding);
             let [whole, filling, thin] =
                 [Holding::Whole, Holding::Filling, Holding::Thin].map(|of| nodes(of).map(|(node, _)| *node).collect());
-            let (voters, is_spread) = (self.map.placement.of(partition).collect(), self.map.spread);
+            let voters = self.map.placement.of(partition).collect();
+            let is_spread = self.map.spread;
             Record::Holdings { partition, is_spread, voters, whole, filling, thin }
         };
         (1..=self.plan.partitions).map(PartitionId).map(record).collect()

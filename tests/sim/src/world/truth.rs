@@ -27,7 +27,8 @@ impl Truth {
             Entry::Occupied(machine) => machine.into_mut(),
             Entry::Vacant(place) => place.insert(PartitionMachine::load(&self.store, partition)?),
         };
-        let (index, mut effects) = (machine.applied() + 1, Vec::new());
+        let index = machine.applied() + 1;
+        let mut effects = Vec::new();
         machine.apply(&self.store, index, entry, &mut effects)?;
         let batch = machine.take_batch();
         self.sums.write(&self.store, &batch).map_err(ReadError::Store)?;

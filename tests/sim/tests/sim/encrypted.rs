@@ -27,7 +27,8 @@ fn a_batch_is_readable_and_closed_under_every_fault() {
         batch.add(run(Options::new(batch.runs + 1)));
     }
     assert_eq!(batch.problems(Faults::all()), Vec::<String>::new());
-    let (opened, excused) = (batch.cases.of(Case::Opened), batch.cases.of(Case::Excused));
+    let opened = batch.cases.of(Case::Opened);
+    let excused = batch.cases.of(Case::Excused);
     assert!(opened > 50 * batch.runs && excused < opened / 20, "{opened} posts opened, {excused} excused");
 }
 
@@ -38,7 +39,8 @@ fn more_seeds_are_readable_and_closed() {
 
 #[test]
 fn a_seed_repeats_although_mls_is_random() {
-    let (first, second) = (run(Options::new(7)), run(Options::new(7)));
+    let first = run(Options::new(7));
+    let second = run(Options::new(7));
     assert_eq!(first.journal, second.journal);
     assert_ne!(first.journal, run(Options::new(8)).journal);
 }

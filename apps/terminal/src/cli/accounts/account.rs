@@ -30,8 +30,10 @@ pub async fn sign_up(at: Option<&Path>, args: SignUpArgs) -> Result<(), Failure>
 
 /// Logs in as a new device. The profile keeps the messages of the same account.
 pub async fn log_in(at: Option<&Path>, args: LogInArgs) -> Result<(), Failure> {
-    let (server, options) = (&args.device.server, new_profile(at, &args.device)?);
-    let (mut earlier, handle) = (earlier_device(at).await?, args.handle.as_deref().unwrap_or_default());
+    let server = &args.device.server;
+    let options = new_profile(at, &args.device)?;
+    let mut earlier = earlier_device(at).await?;
+    let handle = args.handle.as_deref().unwrap_or_default();
     let proof = match &args.id_token_file {
         Some(path) => Proof::IdToken(password::id_token(path)?),
         None => Proof::Password(password::get(args.device.password_stdin, false)?),
@@ -189,7 +191,9 @@ pub async fn reset_password(args: &ResetPasswordArgs) -> Result<(), Failure> {
 pub async fn export(at: Option<&Path>) -> Result<(), Failure> {
     let shows_progress = std::io::stderr().is_terminal() && !std::io::stdout().is_terminal();
     let client = profile::open(at).await?;
-    let (mut after, mut lines, mut outcome) = (None, 0, Ok::<(), Failure>(()));
+    let mut after = None;
+    let mut lines = 0;
+    let mut outcome = Ok::<(), Failure>(());
     let exported = loop {
         let page = match client.export(after.as_deref()).await {
             Ok(page) => page,

@@ -73,7 +73,8 @@ async fn list(client: &Client, as_json: bool) -> Result<(), Failure> {
             }))?;
         } else {
             let mark = if is_this { "*" } else { " " };
-            let (name, since) = (clean_line(&info.name), local(info.created_ms, &TimeZone::system()));
+            let name = clean_line(&info.name);
+            let since = local(info.created_ms, &TimeZone::system());
             let keys =
                 info.has_keys.map_or("", |has| if has { ", has encryption keys" } else { ", no encryption keys" });
             print_line(&format!("{mark} {}  {name}  (logged in {since}{keys})", info.device))?;

@@ -41,7 +41,9 @@ async fn list(client: &Client, args: &PeopleArgs) -> Result<(), Failure> {
         Some(name) => Some(target::find_existing(client, name).await?),
         None => None,
     };
-    let (text, limit, mut shown) = (args.words.join(" "), usize::from(args.limit), 0);
+    let text = args.words.join(" ");
+    let limit = usize::from(args.limit);
+    let mut shown = 0;
     let last = loop {
         let page = client.find_people(&text, PeopleOptions::new(conversation, shown, limit - shown)).await?;
         for person in &page.people {

@@ -35,7 +35,8 @@ pub async fn run(at: Option<&Path>, args: &TraceArgs) -> Result<(), Failure> {
 
 async fn follow(client: &Client, json: bool) -> Result<(), Failure> {
     let zone = TimeZone::system();
-    let (mut updates, mut printed) = (client.trace_updates(), 0);
+    let mut updates = client.trace_updates();
+    let mut printed = 0;
     loop {
         updates.borrow_and_update();
         for entry in client.trace().into_iter().filter(move |entry| entry.number > printed) {

@@ -23,7 +23,8 @@ impl Warning {
         super::waiting::is_online(client).await;
         let loss = with_meter(client, async { Ok(client.prepare_log_out().await) }).await?;
         let advice = if client.was_logged_out() {
-            let (handle, server) = (client.handle(), client.server()?);
+            let handle = client.handle();
+            let server = client.server()?;
             format!(
                 "To keep them: `rove log-in {handle} --server '{server}'`\nOnly then does `rove export` print their texts."
             )

@@ -53,7 +53,8 @@ impl Drop for Meter {
 
 /// Shows the progress of a transfer until it ends.
 pub async fn with_meter<T>(client: &Client, transfer: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
-    let (mut transfer, mut shown) = (std::pin::pin!(transfer), None);
+    let mut transfer = std::pin::pin!(transfer);
+    let mut shown = None;
     loop {
         if let Ok(result) = tokio::time::timeout(DRAW_EVERY, &mut transfer).await {
             return result;

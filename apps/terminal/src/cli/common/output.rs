@@ -47,7 +47,8 @@ async fn with_newest_text(conversation: &Conversation, stored: &StoredEvent) -> 
         return None;
     }
     let item = conversation.message(stored.seq).await.ok()??;
-    let (mut newest, caption) = (stored.clone(), item.text()?.to_owned());
+    let mut newest = stored.clone();
+    let caption = item.text()?.to_owned();
     newest.event.body = if stored.event.content_type == ContentType::Files {
         let files: Vec<_> = item.files.iter().map(|file| file.info.clone()).collect();
         Attachments { caption, files: files.into() }.encode_body().into()
@@ -65,7 +66,8 @@ pub async fn print_event(
     json: bool,
     zone: &TimeZone,
 ) -> Result<bool, Failure> {
-    let (client, event) = (conversation.client(), &stored.event);
+    let client = conversation.client();
+    let event = &stored.event;
     if !json && !has_line(stored) {
         return Ok(false);
     }
@@ -77,7 +79,8 @@ pub async fn print_event(
     if json {
         super::data::load_author(client, event.author).await;
     }
-    let (name, notice) = (author(client, event.author).await, notice(client, stored).await);
+    let name = author(client, event.author).await;
+    let notice = notice(client, stored).await;
     let note = client.history_note(conversation.id(), stored.seq);
     if let Some(note) = &note
         && !json
@@ -125,9 +128,11 @@ fn print_history_note(note: &HistoryNote, author: &str, time_ms: u64, zone: &Tim
 
 /// Returns the notice about encryption that an event stands for, and its text.
 pub async fn notice(client: &Client, stored: &StoredEvent) -> Option<(EncryptionNotice, String)> {
-    let (kind, content_type, body) = (stored.event.kind, stored.event.content_type, stored.event.body.clone());
-    let (notice, mut names) =
-        (EncryptionNotice::from_content(&Content::Other { kind, content_type, body })?, BTreeMap::new());
+    let kind = stored.event.kind;
+    let content_type = stored.event.content_type;
+    let body = stored.event.body.clone();
+    let notice = EncryptionNotice::from_content(&Content::Other { kind, content_type, body })?;
+    let mut names = BTreeMap::new();
     for account in notice.accounts() {
         names.insert(account, author(client, account).await);
     }

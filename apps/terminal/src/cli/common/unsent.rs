@@ -24,7 +24,8 @@ pub struct Outbox {
 impl Outbox {
     /// Counts without waiting for the server.
     pub async fn of(client: &Client) -> Result<Self, Error> {
-        let (mut outbox, mut next) = (Self::default(), Some(EXPORT_CURSOR.to_owned()));
+        let mut outbox = Self::default();
+        let mut next = Some(EXPORT_CURSOR.to_owned());
         while let Some(after) = next {
             let page = client.export(Some(&after)).await?;
             outbox.has_texts |= !page.lines.is_empty();

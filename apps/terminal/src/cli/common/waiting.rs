@@ -40,7 +40,8 @@ impl From<Duration> for Limit {
 /// # Errors
 /// The limit has passed. The error is the time of the wait.
 pub async fn within<T>(client: &Client, limit: impl Into<Limit>, work: impl Future<Output = T>) -> Result<T, Duration> {
-    let (limit, began) = (limit.into(), tokio::time::Instant::now());
+    let limit = limit.into();
+    let began = tokio::time::Instant::now();
     tokio::select! {
         biased;
         done = work => Ok(done),

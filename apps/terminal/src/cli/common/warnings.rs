@@ -64,7 +64,8 @@ impl Warnings {
         conversation: &Conversation,
         posted: Option<Seq>,
     ) -> Result<Vec<String>, rove_client::Error> {
-        let (client, mut last) = (conversation.client(), conversation.cursor());
+        let client = conversation.client();
+        let mut last = conversation.cursor();
         let (head, newest) = self.0.get(&conversation.id()).copied().unwrap_or_default();
         let began = head.min(last);
         let mut texts = Vec::new();

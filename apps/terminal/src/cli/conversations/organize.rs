@@ -126,7 +126,8 @@ async fn read_by(client: &Client, args: &MessageArgs) -> Result<(), Failure> {
         return Err(Failure::usage("no message has this seq"));
     }
     target::synchronize(client, &conversation).await?;
-    let (mut feed, mut people) = (conversation.people(), Vec::new());
+    let mut feed = conversation.people();
+    let mut people = Vec::new();
     let complete = async {
         while people.len() + 1 < details.members.len()
             && let Ok(changes) = feed.next().await

@@ -188,7 +188,8 @@ fn print_summary(done: &str, summary: HistorySummary, json: bool) -> Result<(), 
             .map_err(Failure::after_change);
     }
     let count = |number: u64, what: &str| format!("{number} {what}{}", if number == 1 { "" } else { "s" });
-    let (messages, conversations) = (count(messages, "message"), count(conversations.into(), "encrypted conversation"));
+    let messages = count(messages, "message");
+    let conversations = count(conversations.into(), "encrypted conversation");
     let rest = if is_complete { "" } else { "; the oldest messages did not fit" };
     print_line(&format!("{done} {messages} of {conversations}{rest}")).map_err(Failure::after_change)
 }

@@ -98,7 +98,8 @@ async fn confirm_keys(client: &Client) -> Result<(), Failure> {
 }
 
 async fn status(client: &Client, json: bool) -> Result<(), Failure> {
-    let (status, mut changed) = (client.encryption_status().await?, Vec::new());
+    let status = client.encryption_status().await?;
+    let mut changed = Vec::new();
     for account in client.changed_identities() {
         changed.push(client.account_info(account).await?);
     }
@@ -138,7 +139,8 @@ async fn encrypt(client: &Client, name: &str, json: bool) -> Result<(), Failure>
 }
 
 async fn safety_number(client: &Client, args: &SafetyNumberArgs) -> Result<(), Failure> {
-    let (warnings, waiting) = (Warnings::begin(client), with_queued_posts(client));
+    let warnings = Warnings::begin(client);
+    let waiting = with_queued_posts(client);
     let other = consent::account(client, &args.handle).await?;
     let mut number = encryption::safety_number(client, other.account).await?;
     let decides = args.accept || !args.verify.is_empty();

@@ -124,7 +124,8 @@ fn lost_among(
     since_ms: Option<u64>,
 ) -> Vec<TimelineItem> {
     let mut lost = crate::lost::all(conversation);
-    let (count, time) = (lost.len(), |stored: &StoredEvent| stored.event.time_ms);
+    let count = lost.len();
+    let time = |stored: &StoredEvent| stored.event.time_ms;
     let from_ms = since_ms.or(events.first().filter(|first| first.seq > Seq(1)).map(time)).unwrap_or(0);
     let is_cut = since_ms.is_some() || args.before.is_some();
     let until_ms = events.last().filter(|last| is_cut && last.seq < conversation.cursor()).map_or(u64::MAX, time);
@@ -174,7 +175,9 @@ pub async fn message(conversation: &Conversation, seq: Seq) -> Result<TimelineIt
 
 /// Like [`last_before`], but events without a line do not count.
 async fn last_lines(conversation: &Conversation, mut before: Option<Seq>, limit: usize) -> Result<Recent, Failure> {
-    let (mut lines, mut wanted, mut failed) = (Vec::new(), limit, None);
+    let mut lines = Vec::new();
+    let mut wanted = limit;
+    let mut failed = None;
     loop {
         let Recent { events: page, failure } = last_before(conversation, before, wanted).await?;
         failed = failed.or(failure);
@@ -195,7 +198,8 @@ async fn last_before(conversation: &Conversation, before: Option<Seq>, limit: us
 /// Returns the first events of a thread: its root, its replies, and the changes of both.
 async fn thread(conversation: &Conversation, root: Seq, limit: usize) -> Result<Vec<StoredEvent>, Failure> {
     load_from(conversation, root).await?;
-    let (mut found, mut after) = (Vec::<StoredEvent>::new(), Seq(root.0.saturating_sub(1)));
+    let mut found = Vec::<StoredEvent>::new();
+    let mut after = Seq(root.0.saturating_sub(1));
     while found.len() < limit {
         let page = conversation.events_after(after, PAGE as usize).await?;
         let Some(last) = page.last() else { break };
@@ -215,7 +219,8 @@ async fn thread(conversation: &Conversation, root: Seq, limit: usize) -> Result<
 /// Returns the first events at or after a time.
 pub async fn first_since(conversation: &Conversation, since_ms: u64, limit: usize) -> Result<Recent, Failure> {
     // Load older pages until one begins before `since_ms`. Then search forwards.
-    let (mut before, mut failure) = (conversation.cursor().next(), None);
+    let mut before = conversation.cursor().next();
+    let mut failure = None;
     while before > Seq(1)
         && conversation.events_after(Seq(0), 1).await?.first().is_none_or(|first| first.event.time_ms >= since_ms)
     {

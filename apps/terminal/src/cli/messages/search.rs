@@ -94,7 +94,8 @@ async fn search(client: &Client, args: &SearchArgs) -> Result<(), Failure> {
     let client = &client.accepting(args.remote.then_some(Risk::Disclosure));
     let mut is_local = args.local;
     let mut meter = Meter::new("searching");
-    let (mut printed, mut partial) = (0, None);
+    let mut printed = 0;
+    let mut partial = None;
     while printed < args.limit {
         query.limit = args.limit - printed;
         let step = match client.search_history(&query).await {

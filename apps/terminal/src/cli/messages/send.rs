@@ -283,7 +283,8 @@ async fn carry_out(
                 require(consent.allows(&warning, "Send it?")?)?;
                 conversation = conversation.accepting(Risk::Location);
             }
-            let (message, patience) = ((&*files, text, data, options.to_options()), args.limit());
+            let message = (&*files, text, data, options.to_options());
+            let patience = args.limit();
             let outcome = unless_held_back(
                 &conversation,
                 args,
@@ -313,7 +314,8 @@ async fn carry_out(
             ("edit", Posting::New(conversation.edit_data(Seq(message.seq), text, data).await?))
         }
         Command::Forward { message, to } => {
-            let (from, item) = (conversation.clone(), history::message(&conversation, Seq(message.seq)).await?);
+            let from = conversation.clone();
+            let item = history::message(&conversation, Seq(message.seq)).await?;
             if item.files.is_empty() && item.text() == Some("") {
                 return Err(Failure::usage("the message was edited, and its new text is not available to you"));
             }

@@ -73,7 +73,9 @@ async fn carry_out(client: &Client, command: Command) -> Result<(), Failure> {
 }
 
 async fn watch(conversation: &Conversation, json: bool, mut left: u64) -> Result<(), Failure> {
-    let (client, mut signals, mut updates) = (conversation.client(), conversation.signals(), conversation.updates());
+    let client = conversation.client();
+    let mut signals = conversation.signals();
+    let mut updates = conversation.updates();
     while left > 0 {
         target::check_present(client, conversation.id())?;
         tokio::select! {
@@ -89,7 +91,8 @@ async fn watch(conversation: &Conversation, json: bool, mut left: u64) -> Result
 
 async fn print(client: &Client, signal: &Signal, json: bool) -> Result<(), Failure> {
     data::load_author(client, signal.account).await;
-    let (handle, value) = (author(client, signal.account).await, data::parsed(&signal.json));
+    let handle = author(client, signal.account).await;
+    let value = data::parsed(&signal.json);
     if !json {
         return print_line(&clean_line(&format!("{handle}: {} {value}", signal.data_type)));
     }

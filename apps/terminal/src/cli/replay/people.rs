@@ -89,7 +89,8 @@ impl People {
                     initial_events: u64::MAX,
                     ..Options::new(store)
                 };
-                let (server, progress) = (args.server.clone(), progress.clone());
+                let server = args.server.clone();
+                let progress = progress.clone();
                 jobs.spawn(async move {
                     let signed_up = sign_up_or_log_in(&server, &handle, &options, &progress).await;
                     signed_up.map(|client| (index, client)).map_err(|error| (handle, error))

@@ -64,7 +64,8 @@ pub async fn all(speed: Speed, plan: &Plan, groups: &[Group], progress: &Progres
                     due: due[index].map(|due| start + due),
                 })
                 .collect();
-            let (conversation, updates) = (member.conversation.clone(), updates.clone());
+            let conversation = member.conversation.clone();
+            let updates = updates.clone();
             tasks.spawn(post_lines(file, conversation, lines, updates));
         }
     }

@@ -104,7 +104,8 @@ impl Progress {
             return;
         }
         let mut line = self.0.line.lock();
-        let (done, total) = (self.0.done.load(Ordering::Relaxed), self.0.total.load(Ordering::Relaxed) as u64);
+        let done = self.0.done.load(Ordering::Relaxed);
+        let total = self.0.total.load(Ordering::Relaxed) as u64;
         let every = if self.0.terminal { REDRAW } else { LOG };
         let tenths = (done * 10).checked_div(total).unwrap_or(0);
         let due = line.printed.is_none_or(|printed| printed.elapsed() >= every);

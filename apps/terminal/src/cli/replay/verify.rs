@@ -406,7 +406,8 @@ mod tests {
     fn a_wrong_order_is_found_even_if_all_logs_agree() {
         let (mut lines, log) = scene();
         // Swap lines 3 and 4 in the log. Both have the same author.
-        let (third, fourth) = (lines[2].body.clone(), lines[3].body.clone());
+        let third = lines[2].body.clone();
+        let fourth = lines[3].body.clone();
         let acknowledged = lines[2].acknowledged;
         lines[2] = PostedLine { body: third, acknowledged: lines[3].acknowledged, ..lines[2].clone() };
         lines[3] = PostedLine { body: fourth, acknowledged, ..lines[3].clone() };

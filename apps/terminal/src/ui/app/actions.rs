@@ -225,7 +225,8 @@ impl App {
         if !handles.is_empty()
             && let Some(open) = self.open.as_ref()
         {
-            let (client, id) = (self.client.clone(), open.conversation.id());
+            let client = self.client.clone();
+            let id = open.conversation.id();
             self.jobs.spawn(async move {
                 Done::Outsiders(id, crate::group::outsiders(&client, id, &handles).await.unwrap_or_default())
             });

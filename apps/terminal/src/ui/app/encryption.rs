@@ -127,7 +127,8 @@ pub(super) fn hint(client: &Client, summary: &ConversationSummary, names: &mut N
         [one] => Some(cut(&clean_line(&names.with_handle(*one)), columns, "...")),
         all => Some(format!("{} accounts", all.len())),
     };
-    let (readers, changed) = (client.readers(summary.id), client.changed_identities().into_iter().find(holds));
+    let readers = client.readers(summary.id);
+    let changed = client.changed_identities().into_iter().find(holds);
     if let Some(name) = named(&readers.unaccepted, 14) {
         Some(format!("Warning: {name} can read here. Posts wait: /verify"))
     } else if let Some(name) = named(changed.as_slice(), 12) {

@@ -305,7 +305,8 @@ impl App {
     }
 
     fn show_avatar(&mut self, handle: Option<String>) {
-        let (client, handle) = (self.client.clone(), handle.unwrap_or_else(|| self.state.handle.clone()));
+        let client = self.client.clone();
+        let handle = handle.unwrap_or_else(|| self.state.handle.clone());
         self.jobs.spawn(async move {
             let avatar = files::avatar_of(&client, &handle).await;
             Done::File(FileDone::Avatar(format!("avatar of {handle}"), decode(avatar).await))
@@ -354,7 +355,8 @@ impl App {
         let Some(open) = self.open.as_ref() else { return };
         let visible = self.state.visible_items().flat_map(|item| &item.files);
         let visible: Vec<_> = visible.filter(|file| file.info.preview_size > 0).cloned().collect();
-        let (previews, pictures) = (&mut self.transfers.previews, &mut self.state.files.pictures);
+        let previews = &mut self.transfers.previews;
+        let pictures = &mut self.state.files.pictures;
         if pictures.len().max(previews.len()) > PICTURES {
             let visible: Vec<_> = visible.iter().map(PictureId::of).collect();
             previews.retain(|id, load| *load == Load::Running || visible.contains(id));
@@ -370,7 +372,9 @@ impl App {
                 let running = previews.values().filter(|load| **load == Load::Running).count();
                 if running < LOADS && previews.get(&id).is_none_or(is_due) {
                     previews.insert(id, Load::Running);
-                    let (open, is_posted, item) = (open.conversation.clone(), item.seq.is_some(), item.id);
+                    let open = open.conversation.clone();
+                    let is_posted = item.seq.is_some();
+                    let item = item.id;
                     self.jobs.spawn(async move {
                         let preview = unless_damaged(open.preview(item, index).await, is_posted);
                         Done::File(FileDone::Preview(id, decode(preview).await))

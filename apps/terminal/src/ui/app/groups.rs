@@ -27,7 +27,8 @@ impl App {
     }
 
     pub(super) fn preview_link(&mut self, link: String) {
-        let (client, draws) = (self.client.clone(), self.state.palette.is_some());
+        let client = self.client.clone();
+        let draws = self.state.palette.is_some();
         self.await_offer(async move { preview(&client, link, draws).await });
     }
 

@@ -143,7 +143,8 @@ impl App {
         let Some(open) = &self.open else { return };
         let Some(thread) = self.state.thread() else { return };
         if thread.following != Some(true) {
-            let (open, visit) = (open.conversation.clone(), self.visit);
+            let open = open.conversation.clone();
+            let visit = self.visit;
             self.jobs.spawn(async move {
                 if let Some(reply) = reply {
                     _ = reply.outcome().await;
@@ -229,7 +230,8 @@ impl App {
 
     pub(super) fn pins(&self, id: ConversationId, items: &[TimelineItem]) -> Picker {
         let describe = |item: &TimelineItem| {
-            let (time, author) = (layout::when(&self.state, item.time_ms), &item.author_name);
+            let time = layout::when(&self.state, item.time_ms);
+            let author = &item.author_name;
             let mark = Caution::prefix(Caution::of(&self.client, id, item));
             Some((item.seq?, format!("{time:<12}{mark}{author}: {}", view::words(item))))
         };

@@ -27,7 +27,8 @@ impl App {
         F: Future<Output = Result<ConversationId, Error>> + Send + 'static,
     {
         self.state.notice = Some("waiting for the server".to_owned());
-        let (visit, made) = (self.visit, job(self.client.clone()));
+        let visit = self.visit;
+        let made = job(self.client.clone());
         self.jobs.spawn(async move { Done::Made(visit, made.await) });
     }
 
@@ -134,7 +135,8 @@ impl App {
             self.names.learn(peer.account, peer.handle.clone());
         }
         let chats = || list.iter().filter(|summary| matches!(summary.standing, Standing::Normal | Standing::Asked));
-        let (matches, in_archive) = (self.matches(), self.state.in_archive);
+        let matches = self.matches();
+        let in_archive = self.state.in_archive;
         let requests = || list.iter().filter(|summary| !in_archive && matches!(summary.standing, Standing::Request(_)));
         self.state.more_requests = if matches.is_some() { 0 } else { requests().skip(REQUESTS).count() };
         let shown: Vec<_> = match &matches {

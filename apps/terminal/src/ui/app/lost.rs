@@ -39,7 +39,8 @@ impl App {
     }
 
     fn lost_list(&self, conversation: &Conversation) -> Picker {
-        let (id, count) = (conversation.id(), self.client.lost_count(conversation.id()));
+        let id = conversation.id();
+        let count = self.client.lost_count(conversation.id());
         if count == 0 {
             return Picker::new(TITLE, "This device has no messages of this chat that the server has lost.");
         }

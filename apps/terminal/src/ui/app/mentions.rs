@@ -24,8 +24,10 @@ pub(super) struct Searches {
 impl App {
     /// Loads the people for the mention that the user types.
     pub(super) fn load_handles(&mut self) {
-        let (Some(open), Some(pane)) = (&mut self.open, &self.state.pane) else { return };
-        let (id, searches) = (open.conversation.id(), &mut open.searches);
+        let Some(open) = &mut self.open else { return };
+        let Some(pane) = &self.state.pane else { return };
+        let id = open.conversation.id();
+        let searches = &mut open.searches;
         if pane.member_count <= SMALL_GROUP || pane.settings.is_encrypted() {
             if !open.has_handles && self.state.input.text().contains(rove_text::AT) {
                 open.has_handles = true;
@@ -36,7 +38,8 @@ impl App {
             && !searches.is_running
             && searches.typed.as_deref() != Some(typed)
         {
-            let (client, typed) = (self.client.clone(), typed.to_owned());
+            let client = self.client.clone();
+            let typed = typed.to_owned();
             (searches.typed, searches.is_running) = (Some(typed.clone()), true);
             let options = PeopleOptions::new(Some(id), 0, MATCHES);
             self.jobs.spawn(async move { Done::People(id, client.find_people(&typed, options).await) });

@@ -87,7 +87,9 @@ impl App {
         if self.reading.reported.replace(seqs) == Some(seqs) || last <= self.reading.marked_reply {
             return;
         }
-        let (open, root, visit) = (open.conversation.clone(), self.state.root(), self.visit);
+        let open = open.conversation.clone();
+        let root = self.state.root();
+        let visit = self.visit;
         let mut job = Box::pin(async move { Done::Seen(visit, last, open.mark_seen(first, last, root).await.ok()) });
         // The first poll queues the report: in order, and before a key can close the feed.
         match (&mut job).now_or_never() {

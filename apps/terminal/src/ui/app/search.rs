@@ -98,7 +98,8 @@ impl App {
 
     fn next_step(&mut self) {
         let search = &mut self.search;
-        let (Some(mut query), Some(next)) = (search.query.clone(), search.last.next.clone()) else { return };
+        let Some(mut query) = search.query.clone() else { return };
+        let Some(next) = search.last.next.clone() else { return };
         if !search.is_running && search.found.len() < search.wanted {
             search.is_running = true;
             query.after = Some(next);

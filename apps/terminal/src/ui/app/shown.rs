@@ -139,7 +139,8 @@ impl App {
 
     /// Returns the options for a message in the open conversation, or in its open thread.
     pub(super) fn post_options(&self, reply_to: Option<Seq>, formatted: bool) -> PostOptions {
-        let (reply_to, thread) = (reply_to.map(Into::into), self.state.root());
+        let reply_to = reply_to.map(Into::into);
+        let thread = self.state.root();
         PostOptions { reply_to, thread, formatted, ..PostOptions::default() }
     }
 
@@ -229,14 +230,16 @@ impl App {
 
     pub(super) fn fetch_older(&mut self) {
         if let Some(Open { conversation, shown: Timeline { feed: Some(feed), .. }, .. }) = &self.open {
-            let (id, older) = (conversation.id(), feed.older(PAGE));
+            let id = conversation.id();
+            let older = feed.older(PAGE);
             self.jobs.spawn(async move { Done::Older(id, older.await) });
         }
     }
 
     pub(super) fn load_newer(&mut self) {
         if let Some(Open { conversation, shown: Timeline { feed: Some(feed), .. }, .. }) = &self.open {
-            let (id, newer) = (conversation.id(), feed.newer(PAGE));
+            let id = conversation.id();
+            let newer = feed.newer(PAGE);
             self.jobs.spawn(async move { Done::Newer(id, newer.await) });
         }
     }

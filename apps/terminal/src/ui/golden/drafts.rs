@@ -9,7 +9,8 @@ fn a_reply_and_an_edit_return_with_or_without_their_message() {
         let mut left = group(Role::Member);
         left.pane.as_mut().unwrap().older = MoreItems::Nothing;
         keys(&mut left, typed);
-        let (draft, timeline) = (left.draft(), left.pane.clone().unwrap());
+        let draft = left.draft();
+        let timeline = left.pane.clone().unwrap();
         let mut state = state();
         state.show(Pane { items: Vec::new(), ..timeline.clone() });
         state.set_draft(draft.clone());
@@ -27,7 +28,8 @@ fn a_reply_and_an_edit_return_with_or_without_their_message() {
 #[test]
 fn up_selects_the_unsent_last_message_and_follows_it_into_the_log() {
     let mut state = long();
-    let (sent, unsent) = (item(2, 0, "alice", "A"), pending(1, 0, "B", Mark::Queued));
+    let sent = item(2, 0, "alice", "A");
+    let unsent = pending(1, 0, "B", Mark::Queued);
     state.set_items(vec![sent.clone(), unsent.clone()]);
     assert_eq!(keys(&mut state.clone(), "↑dy"), Some(Action::Cancel(LocalId(1))));
     assert_eq!(keys(&mut state.clone(), "↑↑dy"), Some(on(2, MessageAction::Delete)));
@@ -47,7 +49,9 @@ fn a_command_from_the_list_does_not_post_the_draft() {
 
 #[test]
 fn a_failed_message_returns_as_it_was_written() {
-    let (mut state, text, reply_to) = (long(), "/leave".to_owned(), Some(Seq(7)));
+    let mut state = long();
+    let text = "/leave".to_owned();
+    let reply_to = Some(Seq(7));
     let mut draft = state.draft();
     Outgoing { text: text.clone(), reply_to, formatted: false, files: Vec::new() }.return_to(&mut draft);
     state.set_draft(draft);

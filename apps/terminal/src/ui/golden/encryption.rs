@@ -82,7 +82,8 @@ fn a_text_cannot_imitate_or_hide_a_caution_or_a_warning() {
 
 #[test]
 fn one_enter_does_not_accept_a_new_reader() {
-    let (mut state, account) = (busy(), AccountId(9));
+    let mut state = busy();
+    let account = AccountId(9);
     let eve = rove_client::AccountInfo { account, handle: "eve".into(), name: "bob".into(), avatar: None };
     let page = Overlay::Picker(Picker::new_readers(id(1), &[eve]));
     state.overlay = Some(page.clone());

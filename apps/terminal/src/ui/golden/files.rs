@@ -31,7 +31,8 @@ fn with_files() -> State {
             ..pending(1, 3, "", Mark::Queued)
         },
     ];
-    let (mut state, boat) = (state(), PictureId::of(&items[0].files[0]));
+    let mut state = state();
+    let boat = PictureId::of(&items[0].files[0]);
     state.show(pane(items));
     (state.palette, state.files.previews_pages) = (Some(Palette::Full), true);
     state.files.pictures.insert(boat, Pixels { width: 1, height: 2, rgb: vec![9, 8, 7, 1, 2, 3] }.into());
@@ -114,7 +115,8 @@ fn hostile_files_cannot_control_the_terminal() {
     let hostile = "a\x1b]52;c;eA==\x07\u{9b}2J\u{202e}\n";
     let mut state = with_files();
     let files = [FileKind::Picture, FileKind::Link, FileKind::File].map(|kind| {
-        let (url, description) = (hostile.to_owned(), hostile.to_owned());
+        let url = hostile.to_owned();
+        let description = hostile.to_owned();
         file(1, FileInfo { url, description, preview_size: 1, width: u32::MAX, ..info(kind, hostile, u64::MAX) })
     });
     state.set_items(vec![Item { files: files.into(), ..item(2, 0, "bob", hostile) }]);

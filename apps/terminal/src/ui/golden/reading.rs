@@ -32,7 +32,8 @@ proptest::proptest! {
     ) {
         let mut state = state();
         state.show(Pane { unseen_after: Some(Seq(0)), ..pane(Vec::new()) });
-        let (mut items, mut screens) = (Vec::new(), String::new());
+        let mut items = Vec::new();
+        let mut screens = String::new();
         for (heights, pages) in bursts {
             for height in heights {
                 let seq = items.len() as u64 + 1;

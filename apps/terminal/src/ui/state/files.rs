@@ -84,7 +84,8 @@ impl State {
     /// Adds files to the next message of the open conversation.
     pub fn attach(&mut self, files: Vec<Chosen>) {
         self.notice = self.pane.as_ref().map_or_else(|| Some(NOT_OPEN.to_owned()), |pane| pane.read_only.clone());
-        let (Some(pane), None) = (&self.pane, &self.notice) else { return };
+        let Some(pane) = &self.pane else { return };
+        let None = &self.notice else { return };
         let attached = self.files.attached.entry((pane.id, self.root())).or_default();
         if attached.len() + files.len() > FILES_PER_POST {
             self.notice = Some(format!("a message can have at most {FILES_PER_POST} files"));
@@ -186,7 +187,8 @@ impl State {
 
     /// Opens or saves the file of a message. If it has several, the user chooses on a page.
     pub(super) fn use_files(&mut self, item: &Item, how: &Use) -> Option<Action> {
-        let (seq, indices) = (item.seq?, item.file_indices().collect::<Vec<_>>());
+        let seq = item.seq?;
+        let indices = item.file_indices().collect::<Vec<_>>();
         let action = |indices: &[usize]| match how {
             Use::Open => FileAction::Open(seq, indices[0]).into(),
             Use::Save(folder) => FileAction::Save(seq, indices.to_vec(), folder.clone()).into(),

@@ -258,7 +258,8 @@ impl State {
         // Scroll to the end, to show the new message and the answers.
         self.skip_to_the_end();
         let enclosures = self.take_enclosures();
-        let (formatted, mut text) = (!self.input.is_literal, self.input.take());
+        let formatted = !self.input.is_literal;
+        let mut text = self.input.take();
         if text.starts_with("//") {
             text.remove(0);
         }

@@ -49,7 +49,8 @@ impl State {
 
     /// Returns the entries of the menu and the index of the chosen one, if the menu is open.
     pub fn menu(&self) -> Option<(Vec<Completion>, usize)> {
-        let (word, at) = (handle_key(self.word_to_complete()?), self.menu_at?);
+        let word = handle_key(self.word_to_complete()?);
+        let at = self.menu_at?;
         let mut found = match word.strip_prefix('/') {
             Some(name) => command::find(name),
             None => self.handles(bare_handle(&word)),
@@ -66,7 +67,8 @@ impl State {
     }
 
     fn handles(&self, typed: &str) -> Vec<Completion> {
-        let (start, words) = (fold(typed), Query::new(typed));
+        let start = fold(typed);
+        let words = Query::new(typed);
         let everyone = !self.is_command() && self.pane.as_ref().is_some_and(Pane::may_mention_all);
         let outside = if self.members.is_empty() { "" } else { "not in this conversation" };
         let begins = |handle: &str| fold(handle).starts_with(&start);
@@ -125,7 +127,8 @@ impl State {
         let Some((entries, at)) = menu else { return false };
         let chosen = &entries[at];
         let word = self.word_to_complete().unwrap_or_default();
-        let (length, is_typed) = (word.len(), handle_key(word) == handle_key(&chosen.word));
+        let length = word.len();
+        let is_typed = handle_key(word) == handle_key(&chosen.word);
         match key.code {
             KeyCode::Up => self.menu_at = Some((at + entries.len() - 1) % entries.len()),
             KeyCode::Down => self.menu_at = Some((at + 1) % entries.len()),

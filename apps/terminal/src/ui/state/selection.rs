@@ -200,7 +200,8 @@ impl Selection {
 
     /// Adds a reaction, or removes it if the user has it already.
     fn toggle(&self, reaction: &str) -> MessageAction {
-        let (own, reaction) = (&self.item.own_reactions, rove_text::emoji(reaction));
+        let own = &self.item.own_reactions;
+        let reaction = rove_text::emoji(reaction);
         if !own.contains(&reaction) {
             return MessageAction::React(vec![reaction]);
         }
@@ -276,7 +277,8 @@ impl State {
         let Some(seq) = item.seq else {
             return (!matches!(step, Step::Edit | Step::Delete)).then_some("this message is not sent yet");
         };
-        let (is_admin, is_pinned) = (pane.role.may_manage(), pane.settings.pins().contains(&seq));
+        let is_admin = pane.role.may_manage();
+        let is_pinned = pane.settings.pins().contains(&seq);
         match step {
             Step::Thread => pane.thread.map(|_| "this thread is open already"),
             _ if matches!(item.body, Body::Notice(_)) => Some("only the thread of this message is left"),
@@ -439,7 +441,8 @@ impl State {
     }
 
     fn select_older(&mut self) -> Option<Action> {
-        let (selection, pane) = (self.selection.as_ref()?, self.pane.as_ref()?);
+        let selection = self.selection.as_ref()?;
+        let pane = self.pane.as_ref()?;
         let found = pane.items.iter().rev().skip_while(|item| !selection.is(item)).skip(1).find_map(Selection::of);
         self.move_up(found)
     }
@@ -452,7 +455,8 @@ impl State {
     }
 
     fn select_newer(&mut self) -> Option<Action> {
-        let (selection, pane) = (self.selection.as_ref()?, self.pane.as_ref()?);
+        let selection = self.selection.as_ref()?;
+        let pane = self.pane.as_ref()?;
         match pane.items.iter().skip_while(|item| !selection.is(item)).skip(1).find_map(Selection::of) {
             Some(found) => {
                 self.select(found);
@@ -478,7 +482,8 @@ impl State {
 
     /// Follows a change of the timeline, so that a menu never acts on an invisible message.
     pub(super) fn refresh_selection(&mut self) {
-        let (Some(selection), Some(pane)) = (&mut self.selection, &self.pane) else { return };
+        let Some(selection) = &mut self.selection else { return };
+        let Some(pane) = &self.pane else { return };
         match pane.items.iter().find(|item| selection.is(item)).map(Selection::of) {
             Some(Some(now)) if selection.step == Step::Choose || matches!(now.item.body, Body::Text(_)) => {
                 selection.update(now.item, &mut self.input);

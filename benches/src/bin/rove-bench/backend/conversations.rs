@@ -17,14 +17,17 @@ const RIDES_OF_USER: usize = 200;
 
 pub(super) async fn measure(service: &Service, owned: usize, report: Report) -> Result<Report, LoadError> {
     let mut backend = Backend::create(service).await?;
-    let (pairs, step) = (owned.div_ceil(RIDES_OF_USER), owned.div_ceil(STEPS));
+    let pairs = owned.div_ceil(RIDES_OF_USER);
+    let step = owned.div_ceil(STEPS);
     each(service, "creating users", 0..2 * pairs, async |user| backend.put_user(user).await).await?;
-    let (mut rates, mut usages) = (Vec::new(), Vec::new());
+    let mut rates = Vec::new();
+    let mut usages = Vec::new();
     for from in (0..=STEPS).map(|number| number * step) {
         backend.reconnect(service).await?;
         let meter = service.meter()?;
         let ride = async |number: usize| {
-            let (rider, driver) = (number % pairs, pairs + (number + number / pairs) % pairs);
+            let rider = number % pairs;
+            let driver = pairs + (number + number / pairs) % pairs;
             backend.put_conversation(number, &[rider, driver]).await.map(drop)
         };
         each(service, "creating conversations", from..from + step, ride).await?;
@@ -53,7 +56,9 @@ async fn each(
     numbers: Range<usize>,
     request: impl AsyncFn(usize) -> Result<(), LoadError>,
 ) -> Result<(), LoadError> {
-    let (mut progress, mut done, end) = (Progress::new(what), numbers.start, numbers.end);
+    let mut progress = Progress::new(what);
+    let mut done = numbers.start;
+    let end = numbers.end;
     let mut answers =
         stream::iter(numbers).map(|number| request(number)).buffer_unordered(AT_ONCE * service.nodes().len());
     while answers.next().await.transpose()?.is_some() {

@@ -20,7 +20,8 @@ pub(super) async fn webhooks(
     service.admin(0, &["bot", "events", HANDLE, &receiver.url()]).await?;
     let mut writers = Writers::create(&backend, args.sessions).await?;
     drop(backend);
-    let (rate, times) = (Some(args.rate), &args.times);
+    let rate = Some(args.rate);
+    let times = &args.times;
     let (posted, usage) =
         writers.post(service, "posting with webhooks", rate, times, |span| receiver.measure_in(span)).await?;
     receiver.wait_for(writers.posts()).await?;
@@ -36,7 +37,8 @@ pub(super) async fn webhooks(
         })
         .await?;
     service.ready().await?;
-    let (backlog, started) = (writers.posts() - live.messages, Instant::now());
+    let backlog = writers.posts() - live.messages;
+    let started = Instant::now();
     receiver.set_answer(Answer::Accept);
     receiver.wait_for(writers.posts()).await?;
     Ok(report

@@ -16,7 +16,8 @@ pub(super) async fn measure(
 ) -> Result<Report, LoadError> {
     let of_backend = Writers::create(&Backend::create(service).await?, args.sessions).await?;
     let mut writers = [of_backend.in_groups_of(service, owner).await?, of_backend];
-    let (mut rates, mut cpu) = ([Vec::new(), Vec::new()], [Vec::new(), Vec::new()]);
+    let mut rates = [Vec::new(), Vec::new()];
+    let mut cpu = [Vec::new(), Vec::new()];
     // The order alternates, so that a drift favours no side.
     for side in (0..args.rounds).flat_map(|round| if round.is_multiple_of(2) { [0, 1] } else { [1, 0] }) {
         // A side must not pay for the compactions of the other.
@@ -26,7 +27,8 @@ pub(super) async fn measure(
         rates[side].push(outcome.acknowledged as f64 / args.times.seconds as f64);
         cpu[side].push(usage.cpu_per_100k(outcome.acknowledged));
     }
-    let (rate_ratios, [ordinary, with_table]) = (ratios(&rates), rates.map(median));
+    let rate_ratios = ratios(&rates);
+    let [ordinary, with_table] = rates.map(median);
     Ok(report
         .note(format!("Posts/s with the event table, as a ratio in each round: {rate_ratios:.2?}."))
         .number("ordinary posts/s", "ordinary_posts_per_second", ordinary)

@@ -38,7 +38,8 @@ impl Writers {
     /// Returns the same users in ordinary groups, where `owner` takes the place of the back end.
     pub(super) async fn in_groups_of(&self, service: &Service, owner: &Credentials) -> Result<Self, LoadError> {
         let dialers = run::dialers(service)?;
-        let (mut session, mut writers) = (dialers[0].session(owner).await?, Vec::new());
+        let mut session = dialers[0].session(owner).await?;
+        let mut writers = Vec::new();
         for (number, Writer { user, .. }) in (1..).zip(&self.0) {
             let group = session.create_group(run::name(number), [user]).await?;
             writers.push(Writer { user: user.clone(), group, known: Known::NOTHING });
@@ -68,7 +69,9 @@ impl Writers {
                 Ok::<_, LoadError>((session, conversation, *known))
             });
         let ready = try_join_all(opening).await?;
-        let (start, parts, mut posters) = (Instant::now(), self.0.len() as u64, JoinSet::new());
+        let start = Instant::now();
+        let parts = self.0.len() as u64;
+        let mut posters = JoinSet::new();
         let span = times.span(start);
         begin(span);
         for (index, (session, mut conversation, known)) in ready.into_iter().enumerate() {

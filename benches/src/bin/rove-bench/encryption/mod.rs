@@ -84,8 +84,10 @@ fn compare(report: Report, name: &str, key: &str, [plain, encrypted]: &[Histogra
 
 async fn posts(report: Report, writer: &Client, reader: &Client, count: u64) -> Result<Report, LoadError> {
     let ids = groups(writer, &[reader.account()]).await?;
-    let (at_writer, at_reader) = (open(writer, ids).await?, open(reader, ids).await?);
-    let (mut acknowledged, mut delivered) = ([(); 2].map(|()| Histogram::new()), [(); 2].map(|()| Histogram::new()));
+    let at_writer = open(writer, ids).await?;
+    let at_reader = open(reader, ids).await?;
+    let mut acknowledged = [(); 2].map(|()| Histogram::new());
+    let mut delivered = [(); 2].map(|()| Histogram::new());
     let mut progress = Progress::new("posting");
     for number in 0..WARM_UP + count {
         for group in 0..2 {
@@ -106,14 +108,16 @@ async fn posts(report: Report, writer: &Client, reader: &Client, count: u64) -> 
 /// Measures from the opening of a store until it has all missed messages of one group.
 async fn catch_up(report: Report, server: &ServerAddress, dir: &Path, missed: u64) -> Result<Report, LoadError> {
     let store = StoreLocation::File(dir.join("late.db"));
-    let (writer, mut reader) =
-        (sign_up(server, "busy", StoreLocation::Memory).await?, sign_up(server, "late", store.clone()).await?);
+    let writer = sign_up(server, "busy", StoreLocation::Memory).await?;
+    let mut reader = sign_up(server, "late", store.clone()).await?;
     let mut rates = Vec::new();
     for at_writer in open(&writer, groups(&writer, &[reader.account()]).await?).await? {
-        let (id, first) = (at_writer.id(), say(&at_writer, 0).await?);
+        let id = at_writer.id();
+        let first = say(&at_writer, 0).await?;
         read(&in_time(reader.open_conversation(id)).await?, first, 0).await?;
         reader.close().await;
-        let (mut last, mut progress) = (first, Progress::new("writing messages"));
+        let mut last = first;
+        let mut progress = Progress::new("writing messages");
         for from in (0..missed.div_ceil(QUEUED)).map(|part| part * QUEUED + 1) {
             let numbers = from..=missed.min(from + QUEUED - 1);
             let seqs = try_join_all(numbers.map(|number| say(&at_writer, number))).await?;
@@ -146,7 +150,8 @@ async fn changes(
     [writer, reader]: [&Client; 2],
     args: &Args,
 ) -> Result<Report, LoadError> {
-    let (mut members, mut progress) = (vec![reader.account()], Progress::new("signing up"));
+    let mut members = vec![reader.account()];
+    let mut progress = Progress::new("signing up");
     for number in 2..args.accounts {
         let member = sign_up(server, &format!("member{number}"), StoreLocation::Memory).await?;
         members.push(member.account());
@@ -154,8 +159,10 @@ async fn changes(
         progress.at(number, args.accounts);
     }
     let ids = groups(writer, &members).await?;
-    let (at_writer, at_reader) = (open(writer, ids).await?, open(reader, ids).await?);
-    let (mut times, mut first) = ([(); 2].map(|()| Histogram::new()), Duration::ZERO);
+    let at_writer = open(writer, ids).await?;
+    let at_reader = open(reader, ids).await?;
+    let mut times = [(); 2].map(|()| Histogram::new());
+    let mut first = Duration::ZERO;
     for number in 0..=u64::from(args.changes) {
         let change = [(members[members.len() - 1], if number % 2 == 1 { Role::None } else { Role::Member })];
         for group in 0..2 {
@@ -178,7 +185,8 @@ async fn changes(
 
 async fn measure(service: &Service, args: &Args) -> Result<Report, LoadError> {
     service.ready().await?;
-    let (server, dir) = (address(service.first()), service.dir());
+    let server = address(service.first());
+    let dir = service.dir();
     let writer = sign_up(&server, "writer", StoreLocation::File(dir.join("writer.db"))).await?;
     let reader = sign_up(&server, "reader", StoreLocation::File(dir.join("reader.db"))).await?;
     let report = Report::new("encryption", format!("{}, clients with stores on disk", service.words()));

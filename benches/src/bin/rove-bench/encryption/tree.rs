@@ -52,8 +52,11 @@ fn timed<T>(
 }
 
 pub(super) fn measure(mut report: Report, leaves: u16) -> Result<Report, MlsError> {
-    let (me, last) = (signer(1), u64::from(leaves));
-    let (mut writer, mut reader, mut others) = (OpenMls::new(), OpenMls::new(), OpenMls::new());
+    let me = signer(1);
+    let last = u64::from(leaves);
+    let mut writer = OpenMls::new();
+    let mut reader = OpenMls::new();
+    let mut others = OpenMls::new();
     let mut claims = vec![claim(&mut reader, 2)?];
     for device in 3..=last {
         claims.push(claim(&mut others, device)?);
@@ -73,7 +76,9 @@ pub(super) fn measure(mut report: Report, leaves: u16) -> Result<Report, MlsErro
         mls.merge(ID).map(|()| proposal)
     })?;
     let (_, follow_ms, _) = timed(&mut reader, |mls| mls.follow(ID, me.account, &removal.commit))?;
-    let (mut seal_ms, mut open_ms, mut sizes) = (Vec::new(), Vec::new(), (0, 0));
+    let mut seal_ms = Vec::new();
+    let mut open_ms = Vec::new();
+    let mut sizes = (0, 0);
     for text in (0..MESSAGES).map(sample::numbered) {
         let (sealed, sealing, _) = timed(&mut writer, |mls| mls.seal(ID, &me, text.as_bytes()))?;
         let (opened, opening, written) = timed(&mut reader, |mls| mls.open(ID, me.account, &sealed))?;

@@ -66,12 +66,14 @@ pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError>
     let mut runs = vec![("empty", "empty", &empty, args.cache_mib), ("large", "large", &large, args.cache_mib)];
     // The empty store fits into any cache, so it needs no second run.
     runs.extend((args.cache_mib == CACHE_MIB).then_some(("default cache", "default_cache", &large, 0)));
-    let (mut report, mut of_empty) = (Report::new("history", what), None::<f64>);
+    let mut report = Report::new("history", what);
+    let mut of_empty = None::<f64>;
     for (name, key, store, cache_mib) in runs {
         say(format_args!("measuring: {name}"));
         let measured =
             setup.with_many(0, async |service, _| measure(service, store, cache_mib, &args.times).await).await?;
-        let (rate, cpu) = (measured.per_second, measured.usage.cpu_per_100k(measured.times.count()));
+        let rate = measured.per_second;
+        let cpu = measured.usage.cpu_per_100k(measured.times.count());
         report = report
             .figure(format!("{name}: posts/s"), format!("{rate:.0}"), &format!("{key}_per_second"), rounded(rate))
             .times(format!("{name}: acknowledged after"), key, &measured.times)
@@ -95,7 +97,8 @@ async fn measure(service: &mut Service, store: &Store, cache_mib: u32, times: &T
     let sessions = try_join_all(store.accounts.iter().map(|account| dialer.session(account))).await?;
     run::at_rest(service).await?;
     store::evict(service.first_home())?;
-    let (span, mut tasks) = (times.span(Instant::now()), JoinSet::new());
+    let span = times.span(Instant::now());
+    let mut tasks = JoinSet::new();
     for (session, account) in sessions.into_iter().zip(&store.accounts) {
         tasks.spawn(post_everywhere(session, account.clone(), store.shape, span));
     }

@@ -85,7 +85,8 @@ impl Store {
             .unwrap_or_default();
         let accounts = if contents["messages"] == shape.messages() { contents["accounts"].as_array() } else { None };
         let Some(accounts) = accounts.and_then(|all| all.iter().map(Credentials::from_json).collect()) else {
-            let (dir, messages) = (dir.display(), shape.messages());
+            let dir = dir.display();
+            let messages = shape.messages();
             let why = format!("{dir} has no complete store of {messages} messages; name an empty directory");
             return Err(io("reading the store")(io::Error::other(why)));
         };
@@ -106,7 +107,8 @@ impl Store {
 }
 
 async fn fill(service: &mut Service, accounts: &[Credentials], shape: Shape, dir: &Path) -> Result<(), LoadError> {
-    let (dialer, posted) = (Dialer::new(service.first())?, AtomicU64::new(0));
+    let dialer = Dialer::new(service.first())?;
+    let posted = AtomicU64::new(0);
     let fill_account = async |account: &Credentials| {
         let mut session = dialer.session(account).await?;
         session.create_groups(shape.nonces()).await?;

@@ -80,7 +80,9 @@ impl<S: Shell> Api<S> {
 
     /// Waits until the list is complete, and the device has read up to these seqs.
     pub(super) async fn read_to(&self, turn: &Turn<'_, S>, heads: &BTreeMap<ConversationId, Seq>) -> Result<(), Error> {
-        let (mut stalled_ms, mut before, mut total) = (0, u64::MAX, 0);
+        let mut stalled_ms = 0;
+        let mut before = u64::MAX;
+        let mut total = 0;
         loop {
             let behind = |(id, head): (_, &Seq)| self.held(id).map_or(0, |held| head.0.saturating_sub(held.cursor.0));
             let left: u64 = heads.iter().map(|(id, head)| behind((*id, head))).sum();
@@ -105,14 +107,17 @@ impl<S: Shell> Api<S> {
         turn: &Turn<'_, S>,
         is_lasting: bool,
     ) -> Result<(ArchiveKey, Tally), Error> {
-        let (key, id) = (self.random_bytes(), u64::from_le_bytes(self.random_bytes()).max(1));
+        let key = self.random_bytes();
+        let id = u64::from_le_bytes(self.random_bytes()).max(1);
         let mut tally = Tally::default();
         let mut queue: VecDeque<(ConversationId, Held, Seq)> = self.0.look(|core| {
             let rows = encrypted(core).map(|conv| &conv.row).filter(|row| !row.held.is_empty());
             rows.map(|row| (row.id, row.held, row.held.cursor)).collect()
         });
-        let (mut done, total) = (0, queue.iter().map(|(_, held, _)| held.cursor.0 - held.floor.0).sum());
-        let (mut sealer, mut index) = (Sealer::new(Secret(key), limits::ARCHIVE_PARTS), 0);
+        let mut done = 0;
+        let total = queue.iter().map(|(_, held, _)| held.cursor.0 - held.floor.0).sum();
+        let mut sealer = Sealer::new(Secret(key), limits::ARCHIVE_PARTS);
+        let mut index = 0;
         let has_shelved =
             |core: &Client| encrypted(core).filter_map(|conv| core.lost(conv.row.id)).any(Lost::has_shelved);
         let mut summary = HistorySummary { is_complete: !self.0.look(has_shelved), ..HistorySummary::default() };

@@ -27,7 +27,8 @@ impl<S: Shell> Api<S> {
     }
 
     pub(super) async fn give(&self, code: &str) -> Result<HistorySummary, Error> {
-        let (key, is_bound) = (self.key_of(code)?, Code::parse(code)?.is_bound());
+        let key = self.key_of(code)?;
+        let is_bound = Code::parse(code)?.is_bound();
         self.await_taker(&key, is_bound).await?;
         // The server's word that a device has registered never makes a bound link a simple one.
         let to = is_bound.then(|| self.answered(&key).ok_or_else(|| not_found(USED))).transpose()?;
@@ -108,7 +109,8 @@ impl<S: Shell> Api<S> {
     /// Completes a simple link, which only earlier releases begin. The code alone opens its vault,
     /// so the vault has nothing of the history code.
     async fn put_simple(&self, key: &VaultKey, archive: ArchiveKey) -> Result<(), Error> {
-        let (account, nonce) = (self.vault_owner(), self.random_bytes());
+        let account = self.vault_owner();
+        let nonce = self.random_bytes();
         let contents = Contents { shared: self.shared()?, recovery: None, archive: Some(archive), renewal: None };
         let sealed = self.with_mls(|mls| Ok(contents.seal(mls, key, account, nonce)?))?;
         self.put_vault(key.id, false, true, Some(archive), sealed).await

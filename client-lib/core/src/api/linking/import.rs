@@ -56,7 +56,9 @@ impl<S: Shell> Api<S> {
         targets: &mut BTreeMap<ConversationId, Target>,
     ) -> Result<(), Error> {
         self.read_to_confirmed_ends(turn).await?;
-        let (mut opener, mut index, mut done) = (Opener::new(archive), 0, 0);
+        let mut opener = Opener::new(archive);
+        let mut index = 0;
+        let mut done = 0;
         let mut rescues = BTreeMap::<_, Rescue>::new();
         while opener.needs_parts() {
             turn.report(HistoryStep::Receiving, done, archive.length);

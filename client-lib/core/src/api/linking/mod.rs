@@ -112,7 +112,8 @@ impl<S: Shell> Api<S> {
     /// history code. After a failure, this device can use the same code again.
     pub async fn use_code(&self, code: &str) -> Result<HistorySummary, Error> {
         if_built(|| async {
-            let (key, is_bound) = (self.key_of(code)?, Code::parse(code)?.is_bound());
+            let key = self.key_of(code)?;
+            let is_bound = Code::parse(code)?.is_bound();
             let turn = self.turn(HistoryStep::Registering).await?;
             if self.0.look(Client::encryption_status) != EncryptionStatus::On {
                 // The wasm without encryption has stored events without a look.
@@ -185,7 +186,8 @@ impl<S: Shell> Api<S> {
             // The row of version 0.1.0 lacks the time from which this device measures the age.
             _ = if_built(|| self.keep(|_| {})).await;
         }
-        let (mut wait_ms, mut restored_ms) = (FIRST_ROUND_MS, self.0.look(Client::restored_ms));
+        let mut wait_ms = FIRST_ROUND_MS;
+        let mut restored_ms = self.0.look(Client::restored_ms);
         while IS_BUILT && !self.0.look(Client::is_closed) {
             let step_ms = wait_ms.min(RESTORE_MS);
             self.0.sleep(step_ms).await;

@@ -159,7 +159,8 @@ impl<S: Shell> Api<S> {
             // The logs are read after the vault, so they reach at least as far as its archive.
             let (vault, key) = self.renewable().await?;
             self.read_to_confirmed_ends(turn).await?;
-            let (inventory, renewed_at) = (self.inventory(&vault, &key), self.cursors());
+            let inventory = self.inventory(&vault, &key);
+            let renewed_at = self.cursors();
             // If this device wrote or imported the archive, it has deleted the missing messages.
             let is_known = self.0.look(Client::known_vaults).imported == vault.archive;
             if let Some(inventory) = &inventory
@@ -228,7 +229,9 @@ impl<S: Shell> Api<S> {
 
     async fn has_span(&self, span: &Span) -> Result<bool, Error> {
         let Some(held) = self.held(span.conversation).filter(|held| held.floor < span.from) else { return Ok(false) };
-        let (mut tally, mut to, floor) = (Tally::default(), span.to.min(held.cursor), Seq(span.from.0 - 1));
+        let mut tally = Tally::default();
+        let mut to = span.to.min(held.cursor);
+        let floor = Seq(span.from.0 - 1);
         tally.has_gaps = held.cursor < span.to;
         let lost = lasting::lost(self, span.conversation).await?;
         tally.count_lost(span, lost.iter().map(|one| &one.event));

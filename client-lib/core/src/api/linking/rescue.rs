@@ -36,7 +36,8 @@ impl Rescue {
 
     /// Takes the events of a chunk that the log lacks.
     pub(super) fn take_events(&mut self, core: &Client, chunk: &Chunk, is_lost: &dyn Fn(&Event) -> bool) {
-        let (me, now_ms) = (core.account().account, core.server_time_ms());
+        let me = core.account().account;
+        let now_ms = core.server_time_ms();
         for event in chunk.events.iter().rev().filter(|event| is_lost(event)) {
             // In the archive of an older client, only the events tell the title and the peer.
             let (title, members) = match event_content(event) {
@@ -56,7 +57,8 @@ impl Rescue {
 impl<S: Shell> Api<S> {
     /// Returns the seq up to which a chunk fits the log. The device has read up to `cursor`.
     pub(super) async fn common_end(&self, chunk: &Chunk, cursor: Seq) -> Result<Seq, Error> {
-        let (id, mut end) = (chunk.conversation, chunk.to.min(cursor));
+        let id = chunk.conversation;
+        let mut end = chunk.to.min(cursor);
         let mut known = self.stored_chunk(id, chunk.from, end).await?.events;
         for event in chunk.events.iter().rev().filter(|event| event.seq <= cursor) {
             if known.iter().all(|known| known.seq != event.seq) {
@@ -79,7 +81,8 @@ impl<S: Shell> Api<S> {
 
     /// Stores the rescued messages, except those that the log has erased, or has again.
     pub(super) async fn keep_rescued(&self, id: ConversationId, rescue: Rescue) -> Result<(), Error> {
-        let (Rescue { title, peer, mut lost }, mut after) = (rescue, Seq(0));
+        let Rescue { title, peer, mut lost } = rescue;
+        let mut after = Seq(0);
         // The archive may name the seqs of another log.
         lost.log_replaced(Seq(0));
         while lost.count() > 0 {

@@ -54,7 +54,8 @@ impl<S: Shell> Api<S> {
     }
 
     pub(super) fn seal_envelope(&self, key: &EnvelopeKey, envelope: &Envelope) -> Result<Bytes, Error> {
-        let (account, nonce) = (self.vault_owner(), self.random_bytes());
+        let account = self.vault_owner();
+        let nonce = self.random_bytes();
         self.with_mls(|mls| Ok(envelope.seal(mls, key, account, nonce)?))
     }
 
@@ -109,7 +110,8 @@ impl<S: Shell> Api<S> {
             if self.0.look(Client::history_progress).is_none() {
                 let begin = Ok(Command::Linking(LinkingCommand::Begin(step)));
                 // The guard exists before the first wait, because the call may be dropped there.
-                let (begun, turn) = (self.ask(begin, only!(Answer::End(is) => is)), Turn(&self.0));
+                let begun = self.ask(begin, only!(Answer::End(is) => is));
+                let turn = Turn(&self.0);
                 if begun.await? {
                     return Ok(turn);
                 }

@@ -42,7 +42,9 @@ impl<S: Shell> Api<S> {
         mut taking: Taking,
         patience_ms: u64,
     ) -> Result<HistorySummary, Error> {
-        let (id, mut has_keys, mut tries) = (taking.key.id, false, 0);
+        let id = taking.key.id;
+        let mut has_keys = false;
+        let mut tries = 0;
         for _ in 0..=patience_ms / ASK_EVERY_MS {
             let taken = self.take_vault(&taking).await;
             if is_gone(&taken) && self.0.look(Client::known_vaults).taking == Some(taking) {
@@ -108,7 +110,8 @@ impl<S: Shell> Api<S> {
 
     /// Returns `None` until the old device has answered the offer of this one.
     async fn open_vault(&self, taking: &mut Taking, vault: &Vault) -> Result<Option<Contents>, Error> {
-        let (key, account) = (taking.key, self.vault_owner());
+        let key = taking.key;
+        let account = self.vault_owner();
         let contents = match self.open_envelope(&self.envelope_key(&key)?, &vault.sealed) {
             // A thief of a store could pose as an old device, so that this one stores the key of a
             // history code, and renews to the thief's public key.
@@ -136,7 +139,8 @@ impl<S: Shell> Api<S> {
 
     /// Offers a new key. The old device cannot fetch the vault's bytes, but those of its archive.
     async fn offer_key(&self, taking: &mut Taking) -> Result<(), Error> {
-        let (key, seed) = (taking.key, Secret(*taking.seed.get_or_insert_with(|| self.random_bytes())));
+        let key = taking.key;
+        let seed = Secret(*taking.seed.get_or_insert_with(|| self.random_bytes()));
         self.keep(|vaults| vaults.taking = Some(*taking)).await?;
         let offer = Envelope::Offer(self.with_mls(|mls| Ok(mls.hpke_key(&seed)?))?);
         let sealed = self.seal_envelope(&self.envelope_key(&key)?, &offer)?;

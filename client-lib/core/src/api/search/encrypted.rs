@@ -90,7 +90,8 @@ impl<S: Shell> Api<S> {
         wanted: &Wanted,
         mut end: Option<Position>,
     ) -> Result<Part, Error> {
-        let (me, filters) = (self.0.look(|core| core.account().account), Filters::of(search));
+        let me = self.0.look(|core| core.account().account);
+        let filters = Filters::of(search);
         let mut newest: Vec<(Position, ConversationId, Seq)> = Vec::new();
         for &conversation in ids {
             let held = self.0.look(|core| core.conversation(conversation).map(|conv| conv.row.held));
@@ -112,7 +113,8 @@ impl<S: Shell> Api<S> {
                 last = if oldest.is_some_and(|at| Some(at) < end || at.0 < search.from_ms) { 0 } else { after };
             }
         }
-        let (mut found, query) = (Vec::new(), Query::new(""));
+        let mut found = Vec::new();
+        let query = Query::new("");
         for (_, conversation, seq) in newest {
             let item = self.message(conversation, seq).await?;
             found.extend(item.and_then(|item| matched(conversation, item, &query)));

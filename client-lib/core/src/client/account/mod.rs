@@ -378,7 +378,8 @@ impl Account {
     ) {
         let key = URL_SAFE_NO_PAD.encode(io.random_bytes());
         let request = HttpRequest { method, path, bearer: None, key, body };
-        let (attempts, progress) = (Attempts::default(), Progress::Due(0));
+        let attempts = Attempts::default();
+        let progress = Progress::Due(0);
         self.calls.insert(id, Call { purpose, request, attempts, progress, sequel: None });
     }
 

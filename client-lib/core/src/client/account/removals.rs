@@ -104,7 +104,8 @@ impl DeviceCheck {
 
     /// Returns whether a check begins now, and needs the list.
     pub(super) fn begins(&mut self, io: &mut Io) -> bool {
-        let (Some(due_ms), None) = (self.due_ms, self.running) else { return false };
+        let Some(due_ms) = self.due_ms else { return false };
+        let None = self.running else { return false };
         if io.now_ms() < due_ms {
             io.wake_at(due_ms);
             return false;

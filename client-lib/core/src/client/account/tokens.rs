@@ -41,7 +41,8 @@ impl Account {
         self.closed = Some(code);
         if rejects_device(code) {
             // Without tokens, the account counts as revoked, and another log-in may use the store.
-            let (access_token, refresh_token) = (String::new(), String::new());
+            let access_token = String::new();
+            let refresh_token = String::new();
             io.write_account(AccountRow { access_token, refresh_token, ..self.row.clone() });
         }
     }

@@ -142,7 +142,8 @@ impl Io {
     /// Returns bytes that cannot be guessed.
     pub(super) fn random_bytes(&mut self) -> [u8; 16] {
         // The same bytes as from `fill_bytes`, which would add a second copy of ChaCha to the wasm.
-        let (low, high) = (self.random(), self.random());
+        let low = self.random();
+        let high = self.random();
         ((u128::from(high) << 64) | u128::from(low)).to_le_bytes()
     }
 

@@ -40,7 +40,8 @@ impl Link {
 
     /// Adapts the attempt after one that has ended with `code`.
     pub(super) fn paced(&self, io: &Io, next: Attempt, code: ErrorCode) -> Attempt {
-        let (knocks, nodes) = (&self.roaming.knocks, &self.connections.nodes);
+        let knocks = &self.roaming.knocks;
+        let nodes = &self.connections.nodes;
         if !self.is_browser || knocks.unanswered() < SAVING_KNOCKS {
             return next;
         }

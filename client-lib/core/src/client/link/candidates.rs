@@ -194,7 +194,8 @@ impl Link {
             Some(Reason::Leaving | Reason::Broken | Reason::Silent(_)) => return,
             Some(Reason::Quic) | None => {}
         }
-        let (Some(oldest_ms), Some(current)) = (oldest_ms, &self.connections.current) else { return };
+        let Some(oldest_ms) = oldest_ms else { return };
+        let Some(current) = &self.connections.current else { return };
         if self.is_stopping() || !self.connections.nodes.has_other_than(&current.node) {
             return;
         }
@@ -310,7 +311,8 @@ impl Link {
         }
         // On a slow link, the handshake would delay the first messages of the session.
         let settled_ms = session.welcomed_at_ms + self.time_outs().handshake_ms(0);
-        let (node, at_ms) = (session.node.clone(), self.connections.udp.next_try_ms().max(settled_ms));
+        let node = session.node.clone();
+        let at_ms = self.connections.udp.next_try_ms().max(settled_ms);
         if at_ms <= io.now_ms() {
             self.next_candidate(io, [node].into(), Reason::Quic);
         } else {
@@ -397,7 +399,8 @@ impl Link {
         }
         let is_try = self.connections.reason() == Some(Reason::Quic);
         let Some(mut connection) = self.connections.take_candidate(io) else { return false };
-        let (id, has_begun) = (connection.id, connection.control.is_some());
+        let id = connection.id;
+        let has_begun = connection.control.is_some();
         connection.deadline_ms = io.now_ms() + self.time_outs().handshake_ms(CONNECT_NEXT_MS);
         if is_try {
             connection.fallback = Fallback::Due(io.now_ms() + self.time_outs().patience().allow_ms(HEAD_START_MS, 1));

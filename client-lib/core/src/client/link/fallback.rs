@@ -134,14 +134,12 @@ impl Link {
 
     fn begin_fallback(&mut self, io: &mut Io, id: ConnectionId) {
         let Some(Connection { fallback: Fallback::Due(_), node, .. }) = self.connections.get_mut(id) else { return };
-        let (node, wait_ms) = (
-            node.clone(),
-            if self.connections.is_current(id) {
-                self.time_outs().connect_ms(io)
-            } else {
-                self.time_outs().replace_ms()
-            },
-        );
+        let node = node.clone();
+        let wait_ms = if self.connections.is_current(id) {
+            self.time_outs().connect_ms(io)
+        } else {
+            self.time_outs().replace_ms()
+        };
         let fallback = Connection::open(io, node, Carrier::WebSocket, false, wait_ms);
         if let Some(connection) = self.connections.get_mut(id) {
             connection.fallback = Fallback::Connecting(Box::new(fallback));

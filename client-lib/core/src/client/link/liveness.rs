@@ -216,8 +216,9 @@ impl Link {
         if self.liveness.heard_ms == now_ms && !io.has_unanswered() {
             io.waits.all_sent();
         }
-        let (usual_ms, probe_ms, awaited_ms) =
-            (self.time_outs().usual_silence_ms(io), self.time_outs().probe_ms(io), self.liveness.awaited_ms());
+        let usual_ms = self.time_outs().usual_silence_ms(io);
+        let probe_ms = self.time_outs().probe_ms(io);
+        let awaited_ms = self.liveness.awaited_ms();
         let patience_ms = self.patience_ms(now_ms).map(|patience_ms| patience_ms.max(usual_ms));
         let long_ms = TRY_OTHERS_MS.max(usual_ms);
         let allows_quiet = self.sees_acknowledgements && !is_fixed && self.liveness.allows_quiet(now_ms);

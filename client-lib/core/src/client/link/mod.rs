@@ -163,7 +163,9 @@ fn begin_session(io: &mut Io, connection: ConnectionId) {
 }
 
 fn trace_lost(io: &mut Io, lost: &Connection, code: ErrorCode) {
-    let (node, carrier, now_ms) = (lost.node.clone(), lost.carrier, io.now_ms());
+    let node = lost.node.clone();
+    let carrier = lost.carrier;
+    let now_ms = io.now_ms();
     io.trace(match lost.welcome {
         Some(_) => TraceEvent::Lost { node, carrier, code, lived_ms: now_ms.saturating_sub(lost.welcomed_at_ms) },
         None => TraceEvent::Failed { node, carrier, code, took_ms: now_ms.saturating_sub(lost.began_ms) },

@@ -184,7 +184,8 @@ impl Link {
     }
 
     pub(crate) fn knock_answered(&mut self, io: &mut Io, id: KnockId, node: String) {
-        let (now_ms, random) = (io.now_ms(), io.random());
+        let now_ms = io.now_ms();
+        let random = io.random();
         let is_other = self.roaming.knocked_nodes(&self.connections.nodes).first() != Some(&node);
         let Some(sent_ms) = self.roaming.knocks.answered(id, &node, is_other, now_ms, random) else {
             return self.connections.lengthen_attempts(self.time_outs().handshake_ms(0));

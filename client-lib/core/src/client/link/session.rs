@@ -164,18 +164,22 @@ impl Link {
         connection.welcome = Some(welcome);
         connection.welcomed_at_ms = now_ms;
         self.round_trip.measured(if connection.is_early { connection.began_ms } else { connection.stepped_ms }, now_ms);
-        let (carrier, fallback) = (connection.carrier, std::mem::take(&mut connection.fallback));
+        let carrier = connection.carrier;
+        let fallback = std::mem::take(&mut connection.fallback);
         fallback.cancel(io);
         let from = self.session().filter(|session| session.id != id).map(|old| old.node.clone());
         if !self.connections.is_current(id) && !self.take_over(io) {
             return;
         }
         let Some(current) = &self.connections.current else { return };
-        let (Some(welcome), Some(control)) = (&current.welcome, current.control) else { return };
-        let (node, heartbeat_ms) = (welcome.node, welcome.heartbeat_ms);
+        let Some(welcome) = &current.welcome else { return };
+        let Some(control) = current.control else { return };
+        let node = welcome.node;
+        let heartbeat_ms = welcome.heartbeat_ms;
         let limits = welcome.limits.clone();
         let session = Session { id, control, limits, server_time_ms: welcome.server_time_ms, welcomed_at_ms: now_ms };
-        let (took_ms, early) = (now_ms.saturating_sub(current.began_ms), current.is_early);
+        let took_ms = now_ms.saturating_sub(current.began_ms);
+        let early = current.is_early;
         let connected = TraceEvent::Connected { node: current.node.clone(), carrier, took_ms, early, from };
         let others = welcome.alternatives.iter().map(|alternative| alternative.address.clone());
         if let Some(nodes) = self.connections.nodes.welcomed(&current.node, others) {

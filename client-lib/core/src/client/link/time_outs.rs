@@ -122,7 +122,8 @@ impl TimeOuts<'_> {
 
     /// Returns the time-out of an attempt.
     pub(super) fn connect_ms(&self, io: &Io) -> u64 {
-        let (knocks, time_outs) = (self.knocks, self.connections.time_outs);
+        let knocks = self.knocks;
+        let time_outs = self.connections.time_outs;
         let nodes = u32::try_from(self.connections.nodes.count()).unwrap_or(1).max(1);
         // 12, 24 and 48 s, in turn: the first packet of a long attempt is repeated rarely.
         let long_ms = |turn: u32| Patience::default().after(2 + turn % 3).allow_ms(CONNECT_NEXT_MS, 0);
@@ -162,7 +163,8 @@ impl TimeOuts<'_> {
     /// Returns the time-out of QUIC after its WebSocket has failed within `failed_ms`. The node may
     /// be dead or restarting, and the next WebSocket must not wait long.
     pub(super) fn alone_ms(&self, failed_ms: u64) -> u64 {
-        let (is_blocked, has_others) = (self.carrier == Carrier::WebSocket, self.connections.nodes.count() > 1);
+        let is_blocked = self.carrier == Carrier::WebSocket;
+        let has_others = self.connections.nodes.count() > 1;
         let time_outs = self.connections.time_outs;
         let is_even = (time_outs % PATIENT_EVERY).is_multiple_of(2);
         let is_patient = if time_outs < ALONE_AFTER { !is_even && !is_blocked } else { is_even };

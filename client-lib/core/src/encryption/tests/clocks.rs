@@ -19,7 +19,8 @@ fn keys_age_by_the_clock_of_the_device_too() {
 #[test]
 fn old_packages_go_after_weeks_of_the_device_but_not_at_a_jump() {
     for (weeks, opens) in [(&[1, 500][..], true), (&[1, 500, 1], true), (&[1, 2, 3], false)] {
-        let (mut alice, mut bob) = (Device::new(1, 1, 1), Device::new(2, 2, 2));
+        let mut alice = Device::new(1, 1, 1);
+        let mut bob = Device::new(2, 2, 2);
         let record = alice.commit(2, &[&bob]);
         bob.keyring.wall_ms = WEEK_MS;
         assert_eq!(put_of(bob.keyring.check(&directory(&bob.put), NOW_MS).unwrap()).batch, 2);

@@ -28,8 +28,10 @@ fn a_batch_waits_for_the_disk() {
 
 #[test]
 fn a_commit_waits_for_the_disk_and_is_sent_again_after_a_crash() {
-    let (mut alice, mut bob) = (Device::new(1, 1, 1), Device::new(2, 2, 2));
-    let (mut rows, roster) = (store(&mut alice), roster(&[&alice, &bob]));
+    let mut alice = Device::new(1, 1, 1);
+    let mut bob = Device::new(2, 2, 2);
+    let mut rows = store(&mut alice);
+    let roster = roster(&[&alice, &bob]);
     let Plan::Claim(draw) = alice.keyring.plan(ROOM, &roster, true, NOW_MS) else { panic!() };
     alice.keyring.propose(ROOM, &draw, (NOW_MS, &[bob.claimed()]), [1; 16]).unwrap();
     let Some((request, false)) = alice.keyring.pending(ROOM) else { panic!() };
@@ -41,7 +43,8 @@ fn a_commit_waits_for_the_disk_and_is_sent_again_after_a_crash() {
     alice.keyring.set_device(AccountId(1), DeviceId(1));
     assert!(matches!(alice.keyring.plan(ROOM, &roster, true, NOW_MS), Plan::Send));
     assert_eq!(alice.keyring.pending(ROOM), Some((&request, true)));
-    let (record, committer) = (Commit::decode_body(request).unwrap().record, alice.leaf());
+    let record = Commit::decode_body(request).unwrap().record;
+    let committer = alice.leaf();
     alice.apply(2, committer, &record);
     bob.apply(2, committer, &record);
     assert!(bob.notice(2).is_some());
@@ -67,7 +70,8 @@ fn a_sender_commits_after_500_posts_or_a_week() {
 
 #[test]
 fn a_sender_first_removes_a_leaf_that_the_last_commit_has_kept() {
-    let ((mut alice, mut bob), mut carol) = (pair(), Device::new(3, 3, 3));
+    let (mut alice, mut bob) = pair();
+    let mut carol = Device::new(3, 3, 3);
     let record = alice.commit(3, &[&bob, &carol]);
     bob.apply(3, alice.leaf(), &record);
     carol.apply(3, alice.leaf(), &record);

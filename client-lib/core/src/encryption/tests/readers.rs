@@ -94,7 +94,8 @@ fn a_member_that_returns_is_no_news_unless_it_was_removed() {
 
 #[test]
 fn a_look_at_the_safety_number_does_not_swallow_its_change() {
-    let ((mut alice, _), other) = (pair(), Device::new(2, 9, 9));
+    let (mut alice, _) = pair();
+    let other = Device::new(2, 9, 9);
     alice.keyring.seen(BOB, other.put.identity);
     alice.room = ConversationId([8; 16]);
     alice.commit(2, &[&other]);
@@ -110,7 +111,8 @@ fn posts_in_a_verified_group_wait_for_a_word_about_a_new_reader() {
         (Some(true), true, true),
         (Some(false), false, true),
     ] {
-        let ((mut alice, bob), eve) = (pair(), Device::new(9, 9, 9));
+        let (mut alice, bob) = pair();
+        let eve = Device::new(9, 9, 9);
         alice.keyring.verify(BOB, Some(bob.put.identity));
         alice.keyring.asks_about_readers = asks;
         alice.keyring.audience(ROOM).chosen(is_chosen.then_some(EVE).into_iter(), false);
@@ -127,7 +129,8 @@ fn posts_in_a_verified_group_wait_for_a_word_about_a_new_reader() {
 #[test]
 fn a_message_with_other_keys_than_the_verified_ones_is_marked() {
     for account in [1, 2] {
-        let ((mut alice, mut bob), mut forger) = (pair(), Device::new(account, 9, 9));
+        let (mut alice, mut bob) = pair();
+        let mut forger = Device::new(account, 9, 9);
         alice.keyring.verify(BOB, Some(bob.put.identity));
         assert_eq!(Protection::of(&alice.read(&bob.seal(3, &text(1, "hello"), None))), Protection::Encrypted);
         // The claim of a reset does not end the doubt.
@@ -175,7 +178,8 @@ fn the_server_can_neither_forge_nor_undo_a_shared_verification() {
 
 #[test]
 fn a_first_tree_warns_of_an_account_that_the_timeline_lacks() {
-    let (mut alice, bob) = (Device::new(1, 1, 1), Device::new(2, 2, 2));
+    let mut alice = Device::new(1, 1, 1);
+    let bob = Device::new(2, 2, 2);
     alice.keyring.verify(BOB, Some(bob.put.identity));
     alice.keyring.audience(ROOM).listed([ALICE, BOB].into_iter(), true);
     alice.commit(2, &[&bob, &Device::new(9, 9, 9)]);

@@ -148,7 +148,8 @@ fn events_that_arrive_while_a_page_is_read_are_not_lost() {
 #[test]
 fn a_page_from_before_a_rebuilt_log_is_dropped() {
     let mut world = World::new((1..=5).map(|seq| event(seq, BOB, EventKind::Message, 0, None)).collect());
-    let (loading, page) = (world.timeline.loading(), world.page(1, u64::MAX));
+    let loading = world.timeline.loading();
+    let page = world.page(1, u64::MAX);
     world.timeline.restart();
     world.timeline.load(loading, page, End::Older);
     world.log.clear();

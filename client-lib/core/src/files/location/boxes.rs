@@ -20,7 +20,9 @@ pub(super) struct Atom<'a> {
 
 /// Removes the header from a box that ends by `end`. Returns the name and the range of the box.
 pub(super) fn header(part: &mut Part<'_>, end: u64) -> Option<(Name, Range<u64>)> {
-    let (start, size, name) = (part.at, part.number(4)?, part.take(4)?.bytes.try_into().ok()?);
+    let start = part.at;
+    let size = part.number(4)?;
+    let name = part.take(4)?.bytes.try_into().ok()?;
     let box_end = match size {
         // Only these may reach to the end. A damaged size must not make media count as metadata.
         0 if is_in(name, b"mdat moov meta jxlc jxlp") => end,

@@ -30,7 +30,8 @@ pub(super) fn clean(plan: &mut Plan, mut infos: Part<'_>, siblings: &[Atom<'_>])
     let mut found = 0;
     for Atom { mut content, .. } in children(infos)? {
         let version = content.number(4)? >> 24;
-        let (id, _protection) = (content.number(if version < 3 { 2 } else { 4 })?, content.take(2)?);
+        let id = content.number(if version < 3 { 2 } else { 4 })?;
+        let _protection = content.take(2)?;
         let step = match content.take(4)?.bytes {
             b"Exif" => Step::Exif,
             b"jpeg" => Step::InnerPicture,
@@ -69,14 +70,18 @@ pub(super) fn clean(plan: &mut Plan, mut infos: Part<'_>, siblings: &[Atom<'_>])
 
 /// Returns the item and the range of each piece that `iloc` places in this file.
 fn extents(siblings: &[Atom<'_>]) -> Option<Vec<(u64, Range<u64>)>> {
-    let (mut table, inline) = (find(siblings, b"iloc")?, find(siblings, b"idat"));
-    let (version, sizes) = (table.number(4)? >> 24, table.number(2)?);
+    let mut table = find(siblings, b"iloc")?;
+    let inline = find(siblings, b"idat");
+    let version = table.number(4)? >> 24;
+    let sizes = table.number(2)?;
     let [offset_size, length_size, base_size, index_size] = [12, 8, 4, 0].map(|shift| sizes >> shift & 15);
     let (method_size, index_size) = if version == 0 { (0, 0) } else { (2, index_size) };
     let id_size = if version < 2 { 2 } else { 4 };
     let mut all = Vec::new();
     for _ in 0..table.number(id_size)? {
-        let (id, method, file) = (table.number(id_size)?, table.number(method_size)? & 15, table.number(2)?);
+        let id = table.number(id_size)?;
+        let method = table.number(method_size)? & 15;
+        let file = table.number(2)?;
         let origin = match (method, file) {
             (0, 0) => 0,
             (1, _) => inline?.at,

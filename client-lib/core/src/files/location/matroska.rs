@@ -20,7 +20,8 @@ fn number(part: &mut Part<'_>) -> Option<(u64, u64)> {
 
 /// Handles the header of an element.
 pub(super) fn element(plan: &mut Plan, mut part: Part<'_>) -> Option<()> {
-    let ((id, _), (marked, marker)) = (number(&mut part)?, number(&mut part)?);
+    let (id, _) = number(&mut part)?;
+    let (marked, marker) = number(&mut part)?;
     let size = marked - marker;
     // A recorder does not know the size of a cluster, so only its children lead to its end.
     if id == SEGMENT || (id == CLUSTER && size == marker - 1) {

@@ -7,7 +7,8 @@ use super::{LocationScan, Patch, Removal};
 
 /// Reads the parts of a file that can have a location, and rewinds it.
 pub fn scan_location(source: &mut (impl Read + Seek), name: &str, size: u64) -> io::Result<Removal> {
-    let (mut scan, mut part) = (LocationScan::new(name, size), Vec::new());
+    let mut scan = LocationScan::new(name, size);
+    let mut part = Vec::new();
     while let Some(range) = scan.wanted() {
         part.clear();
         source.seek(SeekFrom::Start(range.start))?;

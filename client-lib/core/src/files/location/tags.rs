@@ -26,7 +26,8 @@ pub(super) fn clean(plan: &mut Plan, list: Atom<'_>, keys: Option<Part<'_>>) -> 
         }
     }
     if !list.content.bytes.starts_with(&kept) || list.content.bytes.len() - kept.len() >= EMPTY {
-        let (whole, length) = (list.whole.bytes.len() as u64, (EMPTY + kept.len()) as u64);
+        let whole = list.whole.bytes.len() as u64;
+        let length = (EMPTY + kept.len()) as u64;
         let parts = if whole - length < EMPTY as u64 {
             [new_header(b"ilst", whole), kept, Vec::new()]
         } else {

@@ -12,7 +12,8 @@ fn sent(name: &str, file: &[u8]) -> (Vec<u8>, Option<String>) {
     while let Some(range) = scan.wanted() {
         scan.feed(&file[index(range.start)..index(range.end)]);
     }
-    let (Removal { patches, warning }, mut file) = (scan.finish(), file.to_vec());
+    let Removal { patches, warning } = scan.finish();
+    let mut file = file.to_vec();
     for Patch { range, bytes, zeros } in patches.into_iter().rev() {
         file.splice(index(range.start)..index(range.end), [bytes, vec![0; index(zeros)]].concat());
     }
@@ -146,7 +147,8 @@ fn titles_covers_and_the_projection_stay() {
 #[test]
 fn rove_10_7_9_a_picture_loses_its_location() {
     let turned = b"MM\0*\0\0\0\x08\0\x01\x01\x12\0\x03\0\0\0\x01\0\x06\0\0\0\0\0\0";
-    let (exif, xmp) = ([&be(0), &turned[..], SECRET].concat(), b"mime\0application/rdf+xml\0");
+    let exif = [&be(0), &turned[..], SECRET].concat();
+    let xmp = b"mime\0application/rdf+xml\0";
     for flag in [false, true] {
         assert!(position(&cleaned(&heif(b"Exif", &[&exif, SECRET], flag)), turned).is_some());
         cleaned(&heif(xmp, &[SECRET], flag));
@@ -163,7 +165,8 @@ fn rove_10_7_9_a_picture_loses_its_location() {
 
 #[test]
 fn the_video_of_a_motion_photo_keeps_no_location() {
-    let (photo, video) = (heif(b"grid", &[b"2 x 2"], true), movie(&located()));
+    let photo = heif(b"grid", &[b"2 x 2"], true);
+    let video = movie(&located());
     for end in [atom(b"mpvd", &[&video]), atom(b"sefd", &[&video]), video.clone()] {
         cleaned(&[photo.clone(), end].concat());
     }
@@ -209,8 +212,10 @@ fn other_files_are_unchanged_and_give_no_warning() {
 
 #[test]
 fn the_frames_of_a_large_video_are_not_read() {
-    let (end, index) = (5 << 30, atom(b"moov", &[&located()]));
-    let (start, mut read) = (boxes::new_header(b"mdat", end), 0);
+    let end = 5 << 30;
+    let index = atom(b"moov", &[&located()]);
+    let start = boxes::new_header(b"mdat", end);
+    let mut read = 0;
     let mut scan = LocationScan::new("a", end + index.len() as u64);
     while let Some(range) = scan.wanted() {
         read += range.end - range.start;

@@ -69,7 +69,8 @@ pub(super) fn step(plan: &mut Plan, number: ByteOrder, step: TiffStep, part: Par
 /// Returns the range of the values of an entry. It is empty if they are in the entry itself.
 fn values(number: ByteOrder, entry: &[u8]) -> Option<Range<u64>> {
     let each = TYPE_BYTES.get((number(entry, 2, 2)? as usize).checked_sub(1)?)?;
-    let (length, at) = (u64::from(*each) * u64::from(number(entry, 4, 4)?), u64::from(number(entry, 8, 4)?));
+    let length = u64::from(*each) * u64::from(number(entry, 4, 4)?);
+    let at = u64::from(number(entry, 8, 4)?);
     Some(if length > 4 { at..at + length } else { 0..0 })
 }
 
@@ -88,7 +89,9 @@ fn directory(plan: &mut Plan, number: ByteOrder, part: Part<'_>) -> Option<()> {
     follow(plan, number, number(next, 0, 4)?, false);
     let mut kept = Vec::new();
     for entry in entries.chunks(ENTRY) {
-        let (tag, is_single, value) = (number(entry, 0, 2)?, number(entry, 4, 4)? == 1, number(entry, 8, 4)?);
+        let tag = number(entry, 0, 2)?;
+        let is_single = number(entry, 4, 4)? == 1;
+        let value = number(entry, 8, 4)?;
         if tag == GPS {
             follow(plan, number, value, true);
             continue;

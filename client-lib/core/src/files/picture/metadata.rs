@@ -100,7 +100,8 @@ fn jpeg(bytes: &[u8]) -> Stripped {
     let has_views = has_views(bytes);
     let mut out = Stripped { is_photo: !has_views, ..Stripped::default() };
     for (marker, extent) in segments(bytes) {
-        let (start, segment) = (extent.start, &bytes[extent]);
+        let start = extent.start;
+        let segment = &bytes[extent];
         let content = part(segment, 4, usize::MAX);
         let replacement;
         let kept = match marker {
@@ -179,7 +180,9 @@ fn put_riff_chunk(out: &mut Vec<u8>, name: &[u8], content: &[u8]) -> Option<()> 
 fn webp(bytes: &[u8]) -> Option<Stripped> {
     let is_pixels = |name: &[u8]| matches!(name, b"VP8 " | b"VP8L" | b"ALPH");
     let is_extended = bytes.get(12..16)? == b"VP8X";
-    let (mut out, mut body, mut flags) = (Stripped { is_photo: true, ..Stripped::default() }, b"WEBP".to_vec(), 0);
+    let mut out = Stripped { is_photo: true, ..Stripped::default() };
+    let mut body = b"WEBP".to_vec();
+    let mut flags = 0;
     for (name, content) in riff_chunks(bytes, 12) {
         out.is_photo &= !matches!(name, b"ANMF" | b"VP8L" | b"ALPH");
         out.has_profile |= name == b"ICCP";

@@ -163,8 +163,8 @@ fn the_views_of_a_stereo_photo_stay_at_their_offsets() {
 #[test]
 fn stray_bytes_in_the_header_of_a_jpeg_are_dropped() {
     let table = segment(0xdb, &[b"table"]);
-    let (plain, stray) =
-        (jpeg(9, 90, &table), [&b"\xff\xd8"[..], &table, b"stray", &jpeg(9, 90, &table)[11..]].concat());
+    let plain = jpeg(9, 90, &table);
+    let stray = [&b"\xff\xd8"[..], &table, b"stray", &jpeg(9, 90, &table)[11..]].concat();
     assert_eq!((dimensions(&stray), examined(&stray).stripped), (None, plain));
 }
 

@@ -93,7 +93,8 @@ impl TransferAnswer {
 impl Upload {
     pub(super) fn request(&self, node: &str, bearer: &str, stride: Stride) -> TransferRequest {
         let FileRef { sha256, size } = self.file;
-        let (mut headers, mut body) = (Vec::new(), None);
+        let mut headers = Vec::new();
+        let mut body = None;
         let method = match self.step {
             Step::Ask | Step::Stored => "HEAD",
             Step::Delete => "DELETE",

@@ -31,8 +31,11 @@ fn windows_lose_no_word_and_agree_in_the_end() {
             state.to_be_bytes()[0] % limit
         };
         let empty = written((seed % 2 == 0).then_some(7), "");
-        let (mut store, mut windows) = (Store::default(), vec![(empty.clone(), empty); usize::from(1 + below(3))]);
-        let (mut typed, mut kept, count) = (Vec::new(), String::new(), windows.len());
+        let mut store = Store::default();
+        let mut windows = vec![(empty.clone(), empty); usize::from(1 + below(3))];
+        let mut typed = Vec::new();
+        let mut kept = String::new();
+        let count = windows.len();
         for step in 0..30 {
             let (shown, base) = &mut windows[usize::from(below(6)) % count];
             match below(9) {
@@ -113,7 +116,8 @@ fn a_restore_takes_the_subjects_and_leaves_the_texts() {
 
 #[test]
 fn bad_drafts_are_refused() {
-    let (mut store, half) = (Store::default(), "x".repeat(DRAFT_BYTES / 2));
+    let mut store = Store::default();
+    let half = "x".repeat(DRAFT_BYTES / 2);
     let saved = store.update(&written(None, &half), None).unwrap();
     assert!(matches!(store.update(&written(Some(1), &half), None), Err(Error::TooLong { .. })));
     let no_message = SavedDraft { edit_text: Some("x".into()), ..written(None, "") };

@@ -26,7 +26,8 @@ impl TypedSearch {
     /// # Errors
     /// [`Error::InvalidArgument`] if a filter has no value, or an unknown one.
     pub fn parse(line: &str) -> Result<Self, Error> {
-        let (mut search, mut words) = (Self::default(), Vec::new());
+        let mut search = Self::default();
+        let mut words = Vec::new();
         for word in line.split_whitespace() {
             // Chinese and Japanese keyboards type the wide colon.
             let (name, value) = word.split_once([':', '：']).unwrap_or_default();

@@ -73,7 +73,8 @@ fn a_deletion_counts_only_for_the_message_that_has_its_seq_now() {
 
 #[test]
 fn only_a_timely_encrypted_repeat_of_its_author_replaces_a_message() {
-    let (mut lost, repeat) = (lost([message(5, "yes"), message(6, "yes")]), message(9, "yes"));
+    let mut lost = lost([message(5, "yes"), message(6, "yes")]);
+    let repeat = message(9, "yes");
     lost.event(&Event { author: AccountId(3), ..repeat.clone() });
     lost.event(&Event { crypto_epoch: 0, ..repeat.clone() });
     lost.event(&Event { time_ms: REPEAT_MS + 1, ..repeat.clone() });
@@ -94,7 +95,8 @@ fn an_edited_message_stays_lost_until_its_edit_is_back_too() {
 
 #[test]
 fn a_lost_message_expires_after_a_restart_and_its_row_is_deleted() {
-    let (id, mut event) = (ConversationId([7; 16]), message(5, "a"));
+    let id = ConversationId([7; 16]);
+    let mut event = message(5, "a");
     event.extensions = event.extensions.with_expiry(Some(1));
     let (name, value) = lost([event]).take_rows(id).remove(0);
     let (of, message) = of_row(&(name.clone(), value.unwrap())).unwrap();

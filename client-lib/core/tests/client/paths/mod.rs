@@ -156,7 +156,8 @@ fn once_any_path_works_every_queued_message_arrives_once() {
     let (from, to) = seeds.split_once("..").unwrap();
     for seed in (from.parse().unwrap()..to.parse().unwrap()).chain([NARROW_BROWSER]) {
         let rng = &mut ChaCha12Rng::seed_from_u64(seed);
-        let (device, nodes) = (pick(rng, &DEVICES), &NODES[..pick(rng, &[1, 3, 3])]);
+        let device = pick(rng, &DEVICES);
+        let nodes = &NODES[..pick(rng, &[1, 3, 3])];
         let mut user = User::new(device, nodes, Path::random(rng, nodes.len()));
         user.name = format!("seed {seed}, {device:?}");
         for _ in 0..8 {

@@ -192,7 +192,8 @@ impl World {
             Tcp::Closed => Some(Outage::port_closed(&node)),
             Tcp::Open | Tcp::Proxy | Tcp::Silent => None,
         };
-        let (network, channels) = (self.network, [Channel::new(), Channel::new()]);
+        let network = self.network;
+        let channels = [Channel::new(), Channel::new()];
         let flow = Flow { node, carrier, network, channels, has_hello: false, is_replaced: false, room: None };
         self.flows.insert(connection, flow);
         let Some(outage) = outage else { return self.shake(connection, 0) };
@@ -322,7 +323,8 @@ impl World {
     /// Handles the next event before `end_ms`. Returns false if there is none.
     pub(super) fn step(&mut self, end_ms: u64) -> bool {
         self.carry_out();
-        let (arrival_ms, wake_ms) = (self.arrivals.keys().next().map(|key| key.0), self.shell.client.next_wake_ms());
+        let arrival_ms = self.arrivals.keys().next().map(|key| key.0);
+        let wake_ms = self.shell.client.next_wake_ms();
         let repeats = self.flows.values().flat_map(|flow| &flow.channels).filter_map(Channel::repeat_ms);
         let next_ms = repeats.chain(arrival_ms).chain(wake_ms).min().unwrap_or(u64::MAX);
         self.shell.now_ms = next_ms.clamp(self.shell.now_ms, end_ms);

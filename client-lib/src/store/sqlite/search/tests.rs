@@ -97,7 +97,8 @@ fn the_work_for_a_new_message_does_not_grow_with_its_conversation() {
         assert_eq!(read(&store, 1, Read::Referring(Seq(last), Seq(last))).len(), 1);
         counters()
     };
-    let (short, long) = (steps(1, 5), steps(101, 500));
+    let short = steps(1, 5);
+    let long = steps(101, 500);
     assert!(short.iter().zip(long).all(|(short, long)| long > 0 && long <= 2 * short), "{short:?} {long:?}");
 }
 
@@ -133,7 +134,8 @@ fn removed_events_leave_the_index_with_their_edits_and_expiries() {
     store.write(&kept).unwrap();
     store.write(&[event(1, 2, EventKind::Edit, 1, "lost"), event(1, 3, EventKind::Message, 0, "lost")]).unwrap();
     let remove = Change::Remove { conversation: id(1), from: Seq(2), to: Seq(u64::MAX) };
-    let (same_batch, next) = (event(1, 4, EventKind::Message, 0, "lost"), event(1, 2, EventKind::Void, 0, ""));
+    let same_batch = event(1, 4, EventKind::Message, 0, "lost");
+    let next = event(1, 2, EventKind::Void, 0, "");
     store.write(&[same_batch, expires(4), remove, next]).unwrap();
     assert_eq!(find(&store, &Wanted::new("lost")), [(2, 3)]);
     assert_eq!(find(&store, &Wanted::new("first")), [(1, 1)]);
@@ -167,7 +169,8 @@ fn the_texts_of_an_erased_account_leave_the_log_and_the_index() {
     let (_folder, store) = store();
     let erase = |room, author| Change::Erase { conversation: id(room), erasure: Erasure::Author(AccountId(author)) };
     store.write(&[1, 2].map(|room| event(room, 1, EventKind::Message, 0, "boat"))).unwrap();
-    let (edit, new) = (event(1, 2, EventKind::Edit, 1, "boats"), event(1, 3, EventKind::Message, 0, "boat"));
+    let edit = event(1, 2, EventKind::Edit, 1, "boats");
+    let new = event(1, 3, EventKind::Message, 0, "boat");
     store.write(&[edit, new, erase(1, 1), erase(2, 9)]).unwrap();
     assert_eq!(bodies(&store, 1), ["", "", ""]);
     assert_eq!(find(&store, &Wanted::new("boat")), [(2, 1)]);
@@ -201,7 +204,8 @@ fn with_file(mut change: Change) -> Change {
         let info = FileInfo { name: "lease.pdf".into(), key: FileKey([b'K'; 32]), ..FileInfo::default() };
         let body = Attachments { caption: String::from_utf8(event.body.to_vec()).unwrap(), files: vec![info].into() };
         let extensions = Extensions::default().with_files(&[FileRef { size: 16, ..FileRef::default() }]);
-        let (content_type, body) = (ContentType::Files, body.encode_body().into());
+        let content_type = ContentType::Files;
+        let body = body.encode_body().into();
         *encoded = Event { content_type, body, extensions, ..event }.encode_body().into();
     }
     change

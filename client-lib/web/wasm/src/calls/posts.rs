@@ -73,7 +73,8 @@ impl Call<'_> {
         }
         let command = Command::Tagged(tag, Box::new(self.post_command(id, post).await?));
         let call = client.io.next_id();
-        let (outcome, queued) = (client.outcomes.expect(call), client.call_as(call, command));
+        let outcome = client.outcomes.expect(call);
+        let queued = client.call_as(call, command);
         drop(turn);
         let queued = Api::<Shell>::queued(queued).await;
         let (item, _) = queued.inspect_err(|error| client.outcomes.resolve(call, Err(error.clone())))?;

@@ -23,7 +23,8 @@ pub(crate) async fn search(
     wanted: &Wanted,
     show: &dyn Fn(Found) -> Option<Found>,
 ) -> Result<Vec<Found>> {
-    let (query, mut all) = (search::Query::new(&wanted.text), Vec::<Found>::new());
+    let query = search::Query::new(&wanted.text);
+    let mut all = Vec::<Found>::new();
     if query.is_empty() || wanted.limit == 0 {
         return Ok(all);
     }

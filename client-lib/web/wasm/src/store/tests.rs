@@ -199,7 +199,8 @@ fn a_newer_or_damaged_store_does_not_open() {
 
 #[test]
 fn queries_return_ascending_events_of_one_conversation() {
-    let (mut host, last) = (new_store(), 2 * PAGE as u64);
+    let mut host = new_store();
+    let last = 2 * PAGE as u64;
     let reason = UnavailableReason(1);
     for id in [ROOM, OTHER] {
         host.write((1..=last).map(|seq| stored(id, &event(seq, EventKind::Reaction, last - seq, "+"))).collect());

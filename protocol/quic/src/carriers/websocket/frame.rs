@@ -71,7 +71,8 @@ impl Parameters {
     fn take(mut bytes: &[u8]) -> Option<Self> {
         let mut parameters = Self::default();
         while !bytes.is_empty() {
-            let (id, mut value) = (take(&mut bytes)?, take_bytes(&mut bytes)?);
+            let id = take(&mut bytes)?;
+            let mut value = take_bytes(&mut bytes)?;
             if let Some((_, field)) = parameters.fields().into_iter().find(|(known, _)| *known == id) {
                 *field = take(&mut value)?;
             }
@@ -154,7 +155,8 @@ impl<'a> Frame<'a> {
             QX_PING_RESPONSE => Self::Pong(take(bytes)?),
             APPLICATION_CLOSE => Self::Close { code: take(bytes)?, reason: take_bytes(bytes)? },
             TRANSPORT_CLOSE => {
-                let (code, _frame_type) = (take(bytes)?, take(bytes)?);
+                let code = take(bytes)?;
+                let _frame_type = take(bytes)?;
                 Self::Abort { code, reason: take_bytes(bytes)? }
             }
             PADDING => Self::Nothing,

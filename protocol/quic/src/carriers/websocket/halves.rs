@@ -179,7 +179,8 @@ pub(super) struct Outgoing {
 
 impl Outgoing {
     pub(super) fn new(limit: u64) -> Self {
-        let (unsent, writer) = (BytesMut::new(), Waiting::default());
+        let unsent = BytesMut::new();
+        let writer = Waiting::default();
         Self { state: Sending::Open, unsent, sent: 0, limit, stopped: None, priority: 0, writer }
     }
 

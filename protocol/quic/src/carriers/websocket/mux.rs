@@ -163,7 +163,8 @@ impl Mux {
 
     fn add_stream(&mut self, limit: u64) -> u64 {
         let id = self.opened * ID_STEP;
-        let (incoming, outgoing) = (Incoming::new(self.ours.max_stream_data_local), Outgoing::new(limit));
+        let incoming = Incoming::new(self.ours.max_stream_data_local);
+        let outgoing = Outgoing::new(limit);
         self.streams.insert(id, Stream { incoming, outgoing, handles: 2, turn: 0 });
         self.opened += 1;
         id

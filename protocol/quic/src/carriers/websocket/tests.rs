@@ -138,14 +138,16 @@ fn urgent_streams_go_first_and_equal_ones_take_turns() {
 #[test]
 fn no_changed_byte_of_a_record_causes_a_panic() {
     let mut valid = Vec::new();
-    let (reset, stop) = (Frame::Reset { id: 4, code: 1, size: 9 }, Frame::Stop { id: 8, code: 1 });
+    let reset = Frame::Reset { id: 4, code: 1, size: 9 };
+    let stop = Frame::Stop { id: 8, code: 1 };
     let more = Frame::MaxStreamData { id: 0, max: 1 << 40 };
     for frame in [data(0, 0, b"abc"), reset, stop, more, Frame::Datagram(b"d"), Frame::Close { code: 1, reason: b"r" }]
     {
         frame.put(&mut valid);
     }
     for (index, byte) in (0..valid.len()).flat_map(|index| (0..=u8::MAX).map(move |byte| (index, byte))) {
-        let (mut mux, mut record) = (server(), valid.clone());
+        let mut mux = server();
+        let mut record = valid.clone();
         record[index] = byte;
         mux.receive(&record);
         mux.next_record();
@@ -155,7 +157,8 @@ fn no_changed_byte_of_a_record_causes_a_panic() {
 #[tokio::test]
 async fn a_flood_of_empty_fragments_lets_other_tasks_run() {
     // A binary message without an end. The library reads such fragments without returning.
-    let (first, next) = ([0x02, 0x80, 0, 0, 0, 0], [0x00, 0x80, 0, 0, 0, 0]);
+    let first = [0x02, 0x80, 0, 0, 0, 0];
+    let next = [0x00, 0x80, 0, 0, 0, 0];
     let flood = [&first[..], &next.repeat(WEBSOCKET_RECORD)].concat();
     let socket = tokio::io::join(std::io::Cursor::new(flood), tokio::io::sink());
     let (connection, mut driver) = crate::websocket::accept(socket, ([127, 0, 0, 1], 1).into()).await;

@@ -108,7 +108,8 @@ fn a_client_follows_the_opening_of_the_qmux_vectors() {
 #[test]
 fn the_streams_of_the_qmux_vectors_have_hello_and_welcome() {
     let [_, _, hello, welcome, _] = messages();
-    let (up, down) = (data(&hello), data(&welcome));
+    let up = data(&hello);
+    let down = data(&welcome);
     // The type of the stream comes first. Each length and each type has one byte.
     assert_eq!(up[..3], [1, u8::try_from(up.len() - 2).unwrap(), 1]);
     assert_eq!(down[..2], [u8::try_from(down.len() - 1).unwrap(), 2]);

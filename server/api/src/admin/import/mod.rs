@@ -133,7 +133,8 @@ async fn find(node: &Node, link: Digest, handle: Handle) -> Attempt<Found> {
 }
 
 async fn add_person(State(node): State<Node>, Json(person): Json<Person>) -> Result<Json<Found>, Response> {
-    let (link, handle) = (person.link(), person.checked().ok_or_else(invalid)?);
+    let link = person.link();
+    let handle = person.checked().ok_or_else(invalid)?;
     let command = match person.same {
         Some(account) => DirectoryCommand::Link(LinkRow { key: link, account, expires_ms: NEVER_MS }),
         None => DirectoryCommand::ImportAccount { link, handle: handle.clone(), name: person.name },

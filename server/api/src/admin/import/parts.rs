@@ -71,7 +71,8 @@ pub(super) async fn add_chunk(
 ) -> Result<Json<()>, Response> {
     let Ok(conversation) = conversation.parse() else { return Err(invalid()) };
     let Ok(sha256) = sha256.parse() else { return Err(invalid()) };
-    let (scope, file) = (Scope::Conversation(conversation), FileRef { sha256, size });
+    let scope = Scope::Conversation(conversation);
+    let file = FileRef { sha256, size };
     let upload = Upload { scope, file, account: AccountId(account) };
     let stored = retried(|| this.add_chunk(upload, offset, &chunk)).await?;
     stored.map(Json).map_err(|error| failure(StatusCode::CONFLICT, format!("a file cannot be stored: {error}")))
@@ -97,7 +98,8 @@ async fn add_with(this: Importer, import: Import, is_shared: bool) -> Result<Jso
     if !import.is_valid() {
         return Err(invalid());
     }
-    let (id, mut added) = (import.conversation(), Added::default());
+    let id = import.conversation();
+    let mut added = Added::default();
     let backend = retried(|| this.backend_of(&import)).await?.map_err(|MixedBackends| {
         let why = "a conversation has the users of several backends; give `--same` the users of one backend, or set \
                    policy.cross_backends";
@@ -200,7 +202,8 @@ impl Importer {
 
     /// Makes the voters keep the files of an import.
     async fn hold(&self, import: &Import) -> Attempt<FileCheck> {
-        let (conversation, mut stored) = (import.conversation(), true);
+        let conversation = import.conversation();
+        let mut stored = true;
         let partition = self.node.partition_of(conversation);
         // Read first: the answer may not reflect any later entry.
         let applied =
@@ -216,7 +219,8 @@ impl Importer {
 
     /// Cancels the uploads of skipped messages. Returns the number of the other files.
     async fn end_uploads(&self, import: &Import) -> Attempt<u64> {
-        let (id, mut posted) = (import.conversation(), 0);
+        let id = import.conversation();
+        let mut posted = 0;
         for step in &import.steps {
             let Step::Files { post, files, .. } = step else { continue };
             self.node.catch_up(self.node.partition_of(id)).await?;

@@ -26,7 +26,9 @@ impl Signals {
             return;
         }
         signal.account = session.account();
-        let (node, id, sender) = (session.node.clone(), signal.conversation, signal.account);
+        let node = session.node.clone();
+        let id = signal.conversation;
+        let sender = signal.account;
         self.0.push_back(Box::pin(async move {
             let partition = node.partition_of(id);
             let found = node.read(move |state| receivers(state, partition, id, sender)).await;

@@ -302,7 +302,9 @@ impl Hub {
             audience(&**self.members(partition, conversation)?, followed, &mut |account| members.push(account));
             Some(members)
         });
-        let (notified, now_ms, mut woken) = (self.notified.read(), self.now_ms(), Vec::new());
+        let notified = self.notified.read();
+        let now_ms = self.now_ms();
+        let mut woken = Vec::new();
         if registry.is_empty() && notified.is_empty() {
             return woken;
         }
@@ -379,7 +381,8 @@ impl EffectSink for Hub {
         }
         // The order matters: see the module's documentation.
         self.published.reset(partition);
-        let (registry, notified) = (self.registry.read(), self.notified.read());
+        let registry = self.registry.read();
+        let notified = self.notified.read();
         for subscriber in registry.all().chain(notified.all()) {
             subscriber.mark_partition(partition);
         }
@@ -426,7 +429,8 @@ impl DirectorySink for Hub {
     }
 
     fn devices(&self) -> Vec<DeviceId> {
-        let (registry, notified) = (self.registry.read(), self.notified.read());
+        let registry = self.registry.read();
+        let notified = self.notified.read();
         registry.all().chain(notified.all()).map(|subscriber| subscriber.device).collect()
     }
 }

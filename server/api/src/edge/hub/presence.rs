@@ -122,7 +122,8 @@ impl Hub {
 
     /// Sends a signal to the other members, unless one of the two blocks the other.
     pub fn signal(&self, signal: &Signal, mut members: Vec<AccountId>) {
-        let (sender, frame) = (signal.account, Bytes::from(signal.to_frame()));
+        let sender = signal.account;
+        let frame = Bytes::from(signal.to_frame());
         members.retain(|account| *account != sender && !self.are_apart(sender, *account));
         self.datagram_to(&members.iter().copied().collect(), sender, &frame);
         if members.is_empty() {

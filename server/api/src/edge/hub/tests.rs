@@ -71,12 +71,14 @@ fn an_event_marks_the_sessions_of_members_only() {
 #[tokio::test]
 async fn events_of_an_open_conversation_are_encoded_once() {
     let hub = hub();
-    let (one, other) = (hub.open(CHAT), hub.open(CHAT));
+    let one = hub.open(CHAT);
+    let other = hub.open(CHAT);
     let mut changed = one.subscribe();
     hub.publish(PARTITION, &[event(4), event(5)]);
     changed.changed().await.unwrap();
     assert!(!changed.has_changed().unwrap(), "one notification for each call");
-    let (mine, yours) = (one.tail(Seq(3), 1_000), other.tail(Seq(3), 1_000));
+    let mine = one.tail(Seq(3), 1_000);
+    let yours = other.tail(Seq(3), 1_000);
     assert_eq!((mine.frames.len(), mine.head), (2, Seq(5)));
     assert_eq!(mine.frames[0].0.as_ptr(), yours.frames[0].0.as_ptr(), "shared, not copied");
 }
@@ -124,7 +126,8 @@ fn a_new_member_is_notified_of_the_event_that_added_it() {
 #[test]
 fn reading_on_one_device_marks_the_others_of_the_account() {
     let hub = hub();
-    let ((alice, _), (bob, _)) = (join(&hub, 1, 1), join(&hub, 2, 2));
+    let (alice, _) = join(&hub, 1, 1);
+    let (bob, _) = join(&hub, 2, 2);
     hub.publish(
         PARTITION,
         &[Effect::Read { conversation: CHAT, account: AccountId(1), read: Seq(3), changed: MessageId(9) }],
@@ -153,7 +156,8 @@ fn a_newer_session_of_a_device_closes_the_older_and_stays() {
 #[test]
 fn a_revoked_device_loses_its_session_and_no_other_does() {
     let hub = hub();
-    let ((_, revoked), (_, other)) = (join(&hub, 1, 1), join(&hub, 2, 1));
+    let (_, revoked) = join(&hub, 1, 1);
+    let (_, other) = join(&hub, 2, 1);
     hub.device_revoked(DeviceId(11));
     assert_eq!([revoked, other].map(|fake| *fake.closed.lock()), [Some(ErrorCode::Revoked), None]);
 }

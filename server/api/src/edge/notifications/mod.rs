@@ -238,7 +238,8 @@ impl Feed {
     /// Reads one page of a search, and puts its results and the rest of the search first.
     async fn search(&mut self, search: Search, rest: fn(Search) -> Due) -> Result<(), ErrorCode> {
         let page = patiently(self.subscriber.account, || {
-            let (mut search, hub) = (search.clone(), self.hub.clone());
+            let mut search = search.clone();
+            let hub = self.hub.clone();
             self.node.read(move |state| search.page(state, hub.published()).map(|found| (search, found)))
         });
         let (search, found) = control::state(page.await)?;
@@ -276,9 +277,11 @@ impl Feed {
     async fn notices(&mut self, conversations: &[Located]) -> Result<Option<FeedItem>, ErrorCode> {
         let Some(batch) = &mut self.batch else { return Ok(None) };
         let node = &self.node;
-        let (account, wants) = (self.subscriber.account, Wants { previews: self.previews, now_ms: node.now_ms() });
+        let account = self.subscriber.account;
+        let wants = Wants { previews: self.previews, now_ms: node.now_ms() };
         let found = patiently(account, || {
-            let (wanted, published) = (conversations.to_vec(), batch.published.clone());
+            let wanted = conversations.to_vec();
+            let published = batch.published.clone();
             let blocked = self.hub.blocked_by(account);
             let shards = node.shards().clone();
             node.read(move |state| {

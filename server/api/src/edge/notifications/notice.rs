@@ -75,7 +75,9 @@ pub(super) fn notices(
     blocked: &[AccountId],
 ) -> Result<Batch, ReadError> {
     let wanted: Vec<_> = wanted.iter().map(|located| (*located, Held::Closed)).collect();
-    let (mut lines, mut newer, mut blocks) = (Vec::new(), Vec::new(), Vec::new());
+    let mut lines = Vec::new();
+    let mut newer = Vec::new();
+    let mut blocks = Vec::new();
     for Entry { line, id, block } in entries(store, shards, account, &wanted, blocked)? {
         if published.get(usize::from(line.partition.0).wrapping_sub(1)).is_none_or(|published| id > *published) {
             newer.push((line.partition, line.conversation));

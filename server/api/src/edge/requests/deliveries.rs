@@ -13,7 +13,8 @@ use super::control::{self, Reply};
 use crate::edge::session::Session;
 
 pub(super) async fn mark(session: &Session, mark: MarkDelivered) -> Reply<()> {
-    let (hub, account) = (&session.edge.hub, session.account());
+    let hub = &session.edge.hub;
+    let account = session.account();
     if !hub.privacy(account).activity {
         return Ok(());
     }

@@ -61,7 +61,8 @@ pub(super) async fn find(session: &Arc<Session>, find: FindPeople) -> Reply<Foun
     let ids: Vec<AccountId> = candidates.all.keys().copied().collect();
     let mut matches = Vec::new();
     for step in ids.chunks(STEP) {
-        let (step, wanted) = (step.to_vec(), wanted.clone());
+        let step = step.to_vec();
+        let wanted = wanted.clone();
         let read = session.node.read_directory(move |directory| {
             Ok(directory.accounts(&step)?.into_iter().filter_map(|row| wanted.compare(row)).collect::<Vec<_>>())
         });
@@ -101,7 +102,9 @@ fn authors(
     id: ConversationId,
     view: &View,
 ) -> Result<BTreeMap<AccountId, Seq>, ReadError> {
-    let (mut authors, mut bytes, end) = (BTreeMap::new(), 0, view.end().0);
+    let mut authors = BTreeMap::new();
+    let mut bytes = 0;
+    let end = view.end().0;
     for seq in (end.saturating_sub(RECENT_EVENTS) + 1..=end).rev().map(Seq).filter(|seq| view.member.may_see(*seq)) {
         if bytes >= RECENT_BYTES {
             break;
@@ -117,7 +120,8 @@ fn authors(
 }
 
 async fn members(session: &Session, id: ConversationId) -> Result<Vec<(AccountId, Role)>, ErrorCode> {
-    let (partition, mut all) = (session.node.partition_of(id), Vec::<(AccountId, Role)>::new());
+    let partition = session.node.partition_of(id);
+    let mut all = Vec::<(AccountId, Role)>::new();
     loop {
         let after = all.last().map_or(AccountId(0), |(account, _)| *account);
         let step =
@@ -132,10 +136,12 @@ async fn members(session: &Session, id: ConversationId) -> Result<Vec<(AccountId
 /// Returns the other members of the account's conversations, without accounts that it blocks.
 /// Members of smaller conversations are closer, and are read first.
 async fn of_account(session: &Session) -> Result<Candidates, ErrorCode> {
-    let (account, mut candidates) = (session.account(), Candidates::default());
+    let account = session.account();
+    let mut candidates = Candidates::default();
     let mut conversations = conversations(session, &mut candidates).await?;
     conversations.sort_unstable_by_key(|(size, partition, id)| (*size, *partition, *id));
-    let (mut memberships, mut rest) = (0, conversations.as_slice());
+    let mut memberships = 0;
+    let mut rest = conversations.as_slice();
     while !rest.is_empty() {
         let mut rows = 0;
         let fits = rest.iter().take_while(|(size, ..)| {
@@ -182,7 +188,8 @@ async fn members_of_all(session: &Session, step: Vec<Listed>) -> Result<Vec<(Acc
 /// Returns the conversations in which the account takes part. A request that it has declined or not
 /// answered does not count.
 async fn conversations(session: &Session, candidates: &mut Candidates) -> Result<Vec<Listed>, ErrorCode> {
-    let (account, partitions) = (session.account(), session.node.partitions());
+    let account = session.account();
+    let partitions = session.node.partitions();
     let read = session.node.read(move |state| -> Result<_, ReadError> {
         let mut ids = Vec::new();
         for partition in (1..=partitions).map(PartitionId) {

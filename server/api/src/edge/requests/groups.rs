@@ -34,8 +34,10 @@ pub(super) async fn preview_link(
     PreviewLink { conversation, secret, offset, .. }: PreviewLink,
 ) -> Reply<LinkPreview> {
     policy::check_link(session, conversation).await?;
-    let (node, account) = (&session.node, session.account());
-    let (partition, now_ms) = (node.partition_of(conversation), node.now_ms());
+    let node = &session.node;
+    let account = session.account();
+    let partition = node.partition_of(conversation);
+    let now_ms = node.now_ms();
     session.edge.hub.limits().change(account, 1, now_ms)?;
     // A replica that lags must neither refuse a new link nor accept a revoked one.
     node.catch_up(partition).await.map_err(CallError::code)?;
@@ -54,7 +56,9 @@ pub(super) async fn preview_link(
 }
 
 pub(super) async fn get_threads(session: &Session, GetThreads { limit, cursor, .. }: GetThreads) -> Reply<Threads> {
-    let (node, hub, account) = (&session.node, &session.edge.hub, session.account());
+    let node = &session.node;
+    let hub = &session.edge.hub;
+    let account = session.account();
     let decoded = (!cursor.is_empty()).then(|| ThreadCursor::decode(&cursor).ok_or(ErrorCode::InvalidArgument));
     let mut from = decoded.transpose()?;
     let partitions = from.map_or(1, |from| node.partition_of(from.conversation).0)..=node.partitions();
@@ -74,7 +78,8 @@ pub(super) async fn get_threads(session: &Session, GetThreads { limit, cursor, .
 }
 
 pub(super) async fn get_erasures(session: &Session, GetErasures { cursors, .. }: GetErasures) -> Reply<Erasures> {
-    let (node, account) = (session.node.clone(), session.account());
+    let node = session.node.clone();
+    let account = session.account();
     let read =
         session.node.read(move |state| read::erasures(state, |id| node.partition_of(id), account, &cursors.into_vec()));
     Ok(control::state(read.await)?)

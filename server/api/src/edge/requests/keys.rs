@@ -35,7 +35,9 @@ pub(super) async fn put_keys(session: &Session, mut put: PutKeys) -> Reply<()> {
 /// Refuses a reset without a permit. It also refuses a leaf that only names the identity key,
 /// because its packages could bring another identity to the account's contacts.
 async fn check_proof(session: &Session, put: &mut PutKeys) -> Result<(), ErrorCode> {
-    let (node, actor, now_ms) = (&session.node, session.actor(), session.node.now_ms());
+    let node = &session.node;
+    let actor = session.actor();
+    let now_ms = session.node.now_ms();
     node.catch_up_directory().await.map_err(CallError::code)?;
     let read = node.read_directory(move |rows| -> Result<_, DirectoryError> {
         let Some(identity) = rows.identity_key(actor.account)? else { return Ok((None, false)) };
@@ -56,14 +58,16 @@ async fn check_proof(session: &Session, put: &mut PutKeys) -> Result<(), ErrorCo
 
 /// Refuses a device that has not shown the identity key of its account.
 pub(super) async fn must_have_keys(session: &Session) -> Result<(), ErrorCode> {
-    let (node, actor) = (&session.node, session.actor());
+    let node = &session.node;
+    let actor = session.actor();
     node.catch_up_directory().await.map_err(CallError::code)?;
     let has_keys = node.read_directory(move |rows| ownership::has_keys(rows, actor));
     if control::directory(has_keys.await)? { Ok(()) } else { Err(ErrorCode::NoKeys) }
 }
 
 pub(super) async fn get_keys(session: &Session, GetKeys { account, .. }: GetKeys) -> Reply<AccountKeys> {
-    let (node, actor) = (&session.node, session.actor());
+    let node = &session.node;
+    let actor = session.actor();
     if account != actor.account {
         control::must_exist(session, vec![account]).await?;
     }
@@ -87,13 +91,15 @@ pub(super) async fn get_roster(session: &Session, GetRoster { conversation, afte
 }
 
 pub(super) async fn fetch_commit(session: &Session, fetch: FetchCommit) -> Reply<FoundCommit> {
-    let (id, actor) = (fetch.conversation, session.actor());
+    let id = fetch.conversation;
+    let actor = session.actor();
     let found = newest(session, id, move |state, partition| read::fetch_commit(state, partition, actor, &fetch));
     Ok(found.await?)
 }
 
 pub(super) async fn fetch_welcome(session: &Session, FetchWelcome(fetch): FetchWelcome) -> Reply<FoundCommit> {
-    let (id, actor) = (fetch.conversation, session.actor());
+    let id = fetch.conversation;
+    let actor = session.actor();
     let found = newest(session, id, move |state, partition| read::fetch_welcome(state, partition, actor, &fetch));
     Ok(found.await?)
 }

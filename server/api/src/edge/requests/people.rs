@@ -25,9 +25,11 @@ pub(super) async fn strangers(
     // A bot is not asked, because it cannot answer.
     let rows = control::directory(session.node.read_directory(move |directory| directory.accounts(&members)).await)?;
     let members = rows.into_iter().filter(|row| !row.is_bot()).map(|row| row.id);
-    let (account, node) = (session.account(), session.node.clone());
+    let account = session.account();
+    let node = session.node.clone();
     let read = session.node.read(move |state| -> Result<(Vec<AccountId>, u64), ReadError> {
-        let (mut strangers, mut newly_asked) = (Vec::new(), 0);
+        let mut strangers = Vec::new();
+        let mut newly_asked = 0;
         for member in members {
             let id = ConversationId::direct(account, member);
             let row = read::conversation(state, node.partition_of(id), id)?;
@@ -62,7 +64,9 @@ pub(super) async fn strangers(
 }
 
 pub(super) async fn invitations(session: &Session, GetInvitations(get): GetInvitations) -> Reply<Accounts> {
-    let (id, after, account) = (get.conversation, get.after, session.account());
+    let id = get.conversation;
+    let after = get.after;
+    let account = session.account();
     let partition = session.node.partition_of(id);
     // An old list would make a client report a wrong result.
     let is_doubted = |_: &Result<Result<Vec<AccountId>, ErrorCode>, ReadError>| true;
@@ -87,7 +91,8 @@ pub(super) async fn check_block(session: &Session, account: AccountId, blocked: 
 
 /// Reads the settings. The replica catches up first: another device may just have changed them.
 pub(super) async fn get_privacy(session: &Session, _: GetPrivacy) -> Reply<SetPrivacy> {
-    let (account, node) = (session.account(), &session.node);
+    let account = session.account();
+    let node = &session.node;
     let partition = node.partition_of(privacy_home(account));
     let stale = |_: &Result<_, ReadError>| true;
     let read = node.read_linearizable(partition, stale, move |state| read::privacy(state, partition, account));

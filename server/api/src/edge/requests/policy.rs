@@ -49,7 +49,8 @@ pub(super) async fn check_decline(session: &Session, id: ConversationId) -> Resu
 }
 
 pub(super) async fn view(session: &Session, id: ConversationId) -> Result<Option<View>, ErrorCode> {
-    let (account, partition) = (session.account(), session.node.partition_of(id));
+    let account = session.account();
+    let partition = session.node.partition_of(id);
     session.node.catch_up(partition).await.map_err(CallError::code)?;
     control::state(session.node.read(move |state| View::read(state, partition, id, account)).await)
 }

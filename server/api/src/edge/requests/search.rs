@@ -77,7 +77,9 @@ impl Scans {
 }
 
 pub(super) async fn answer(session: &Session, request: Search) -> Reply<SearchPage> {
-    let (edge, node, account) = (&session.edge, session.node.clone(), session.account());
+    let edge = &session.edge;
+    let node = session.node.clone();
+    let account = session.account();
     edge.hub.limits().scan(account, node.now_ms())?;
     if request.before_id == MessageId(0) {
         let partitions = match request.conversation {
@@ -89,7 +91,8 @@ pub(super) async fn answer(session: &Session, request: Search) -> Reply<SearchPa
     }
     let hub = Arc::clone(&edge.hub);
     let scan = move || {
-        let (started, _running) = (Instant::now(), Counted::new(&hub.stats().searches_running));
+        let started = Instant::now();
+        let _running = Counted::new(&hub.stats().searches_running);
         let searcher = Searcher { account, shards: node.shards(), now_ms: node.now_ms() };
         let page = search(&node.state().snapshot_for_searches(), searcher, &request, Budget::default());
         hub.stats().search_duration_seconds.observe(started.elapsed());
@@ -112,7 +115,8 @@ mod tests {
     /// The runtime of this test has one thread, so it would hang if a scan ran there.
     #[tokio::test]
     async fn an_account_that_searches_without_pause_delays_another_by_one_scan() {
-        let (scans, order) = (Scans::new(1), Arc::new(Mutex::new(Vec::new())));
+        let scans = Scans::new(1);
+        let order = Arc::new(Mutex::new(Vec::new()));
         let (release, released) = std::sync::mpsc::channel::<()>();
         let mut stuck = Box::pin(scans.run(AccountId(1), move || released.recv().is_ok()));
         assert!((&mut stuck).now_or_never().is_none());

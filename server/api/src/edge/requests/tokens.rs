@@ -10,10 +10,12 @@ use crate::edge::session::Session;
 
 /// Replaces all tokens of the device. Its secret stays.
 pub(super) async fn issue(session: &Session, _: NewTokens) -> Reply<TokensBody> {
-    let (account, device) = (session.account(), session.subscriber.device);
+    let account = session.account();
+    let device = session.subscriber.device;
     let read = session.node.read_directory(move |rows| Ok(rows.account(account)?.zip(rows.device(device)?)));
     let (owner, row) = control::directory(read.await)?.ok_or(ErrorCode::Unauthenticated)?;
-    let (tokens, lifetimes) = (Tokens::draw().map_err(|_| ErrorCode::Internal)?, *session.edge.lifetimes.lock());
+    let tokens = Tokens::draw().map_err(|_| ErrorCode::Internal)?;
+    let lifetimes = *session.edge.lifetimes.lock();
     let credentials = Credentials {
         secret: row.secret,
         access: tokens.new_access(lifetimes),

@@ -10,7 +10,8 @@ use super::keys;
 use crate::edge::session::Session;
 
 pub(super) async fn get_verifications(session: &Session, _: GetVerifications) -> Reply<Verifications> {
-    let (account, node) = (session.account(), &session.node);
+    let account = session.account();
+    let node = &session.node;
     let partition = node.partition_of(privacy_home(account));
     let stale = |_: &Result<_, ReadError>| true;
     let read = node.read_linearizable(partition, stale, move |state| verifications(state, partition, account));
@@ -36,8 +37,10 @@ pub(super) async fn check(session: &Session, change: &VaultChange) -> Result<(),
 }
 
 pub(super) async fn get_vault(session: &Session, get: GetVault) -> Reply<Vault> {
-    let (actor, node) = (session.actor(), &session.node);
-    let (partition, now_ms) = (node.partition_of(privacy_home(actor.account)), node.now_ms());
+    let actor = session.actor();
+    let node = &session.node;
+    let partition = node.partition_of(privacy_home(actor.account));
+    let now_ms = node.now_ms();
     let stale = |_: &Result<_, ReadError>| true;
     let read = node.read_linearizable(partition, stale, move |state| vault(state, partition, actor, get.id, now_ms));
     let found = control::state(read.await)?.ok_or(ErrorCode::NotFound)?;
@@ -45,7 +48,8 @@ pub(super) async fn get_vault(session: &Session, get: GetVault) -> Reply<Vault> 
 }
 
 pub(super) async fn get_part(session: &Session, get: GetArchive) -> Reply<ArchivePart> {
-    let (account, node) = (session.account(), &session.node);
+    let account = session.account();
+    let node = &session.node;
     let partition = node.partition_of(privacy_home(account));
     let absent = |found: &Result<Option<ArchivePart>, ReadError>| matches!(found, Ok(None));
     let read = node.read_linearizable(partition, absent, move |state| archive_part(state, partition, account, &get));

@@ -185,7 +185,8 @@ pub(super) struct Conversation {
 
 impl Conversation {
     fn of(id: ConversationId, row: ConversationRow) -> Self {
-        let (settings, key) = (row.settings(), row.app_key());
+        let settings = row.settings();
+        let key = row.app_key();
         let [post, add_members, edit, mention_all] = [Right::Post, Right::Add, Right::Edit, Right::MentionAll]
             .map(|right| Some(LowestRole::of(settings.lowest_role(right, row.member_count))));
         Self {
@@ -263,7 +264,8 @@ pub(super) async fn list_conversations(
     backend: Backend,
     Parameters(query): Parameters<ConversationQuery>,
 ) -> Result<Json<ConversationPage>, ApiError> {
-    let (size, node) = (page_size(query.limit)?, backend.api.node());
+    let size = page_size(query.limit)?;
+    let node = backend.api.node();
     let user = backend.accounts_of("user", query.user.as_slice()).await?.pop();
     let order = query.order.unwrap_or_default();
     if let Some(tag) = query.tag {

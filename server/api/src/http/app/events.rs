@@ -86,13 +86,15 @@ pub(super) async fn list_events(
     head: Parts,
     Parameters(EventQuery { after, wait, limit, types }): Parameters<EventQuery>,
 ) -> Result<Json<EventPage>, ApiError> {
-    let (limit, wait, node) = (page_size(limit)?, wait.unwrap_or(0), backend.node());
+    let limit = page_size(limit)?;
+    let wait = wait.unwrap_or(0);
+    let node = backend.node();
     if wait > WAIT_S {
         return Err(ApiError::invalid(format!("wait: give 0 to {WAIT_S} seconds")));
     }
     let until = Instant::now() + Duration::from_secs(wait.into());
-    let (mut arrivals, mut draining) =
-        (node.listed_events(backend.account(), None), backend.api.0.nodes.leaving().draining());
+    let mut arrivals = node.listed_events(backend.account(), None);
+    let mut draining = backend.api.0.nodes.leaving().draining();
     let lagging = catch_up(&node).await;
     let mut cursor = begin(&backend, after.as_deref(), &lagging).await?;
     let events = loop {
@@ -141,7 +143,8 @@ async fn catch_up(node: &Node) -> Vec<PartitionId> {
 }
 
 async fn begin(backend: &Backend, after: Option<&str>, lagging: &[PartitionId]) -> Result<Cursor, ApiError> {
-    let (reader, node) = (backend.directory(Reader::of).await?, backend.node());
+    let reader = backend.directory(Reader::of).await?;
+    let node = backend.node();
     let partitions = node.partitions();
     if let Some(text) = after.filter(|text| *text != "now") {
         let cursor =

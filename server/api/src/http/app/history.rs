@@ -103,7 +103,8 @@ pub(super) async fn list_messages_by_id(
 }
 
 async fn page(backend: &Backend, place: Place, query: MessageQuery) -> Result<Json<MessagePage>, ApiError> {
-    let (size, now_ms) = (page_size(query.limit)?, backend.api.node().now_ms());
+    let size = page_size(query.limit)?;
+    let now_ms = backend.api.node().now_ms();
     let after =
         u64::try_from(query.after.unwrap_or_default()).map_err(|_| ApiError::invalid("after: give a seq, or 0"))?;
     let located = (place.partition, place.id);

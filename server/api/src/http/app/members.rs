@@ -107,7 +107,8 @@ pub(super) async fn list_members(
     Segments(KeyPath { key }): Segments<KeyPath>,
     Parameters(query): Parameters<MemberQuery>,
 ) -> Result<Json<MemberPage>, ApiError> {
-    let (size, after) = (page_size(query.limit)?, AccountId(query.after.unwrap_or_default()));
+    let size = page_size(query.limit)?;
+    let after = AccountId(query.after.unwrap_or_default());
     let Place { partition, id, .. } = backend.place(&key).await?;
     // One more row may be that of the back end, and another one shows that a page follows.
     let mut rows = backend.state(move |state| read::members(state, partition, id, after, size + 2)).await?;

@@ -162,7 +162,8 @@ pub(super) async fn check_targets(
 /// Returns the writer of an author's post. Requests may be repeated after an upgrade, so the result
 /// never changes.
 pub(super) fn writer_of(backend: &Backend, author: AccountId, purpose: &str, key: &[u8]) -> WriterId {
-    let (bot, author) = (backend.account().0.to_be_bytes(), author.0.to_be_bytes());
+    let bot = backend.account().0.to_be_bytes();
+    let author = author.0.to_be_bytes();
     WriterId::derived(&Digest::of_parts(&[purpose.as_bytes(), &bot, &author, key]).0)
 }
 
@@ -173,7 +174,8 @@ pub(super) async fn append(
     post: &Post,
     files: Option<FileCheck>,
 ) -> Result<PostedOutcome, ApiError> {
-    let (actor, post) = (Actor { account, ..backend.actor }, post.encode_body().into());
+    let actor = Actor { account, ..backend.actor };
+    let post = post.encode_body().into();
     let mut command = ConversationCommand::Post { conversation, actor, writer, post };
     if let Some(check) = files {
         command = ConversationCommand::WithFiles { check, command: Box::new(command) };
@@ -263,7 +265,8 @@ pub(super) async fn edit_message(
     Object(EditMessage { text, data_type, data, user, mentions }): Object<EditMessage>,
 ) -> Result<StatusCode, ApiError> {
     let author = author(&backend, user).await?;
-    let (has_mentions, mentions) = (mentions.is_some(), mentions.unwrap_or_default());
+    let has_mentions = mentions.is_some();
+    let mentions = mentions.unwrap_or_default();
     let keeps_data = data.is_none();
     let data = data.filter(|data| data.get() != "null");
     let content = NewMessage { text: text.clone(), mentions, data_type, data, ..NewMessage::default() };

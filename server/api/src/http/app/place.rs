@@ -70,7 +70,8 @@ impl Backend {
 
     /// Returns a conversation as this node has it. That is enough after a command of the request.
     pub(super) async fn place_here(&self, key: &str) -> Result<Place, ApiError> {
-        let (backend, first) = (self.account(), conversation_of(self.account(), key));
+        let backend = self.account();
+        let first = conversation_of(self.account(), key);
         let partition = self.api.node().partition_of(first);
         let found = self.state(move |state| {
             let id = read::app::current(state, partition, first)?;

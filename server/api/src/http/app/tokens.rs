@@ -64,7 +64,8 @@ pub(super) async fn create_token(
     if user.suspended {
         return Err(unavailable("id: the user is suspended or deleted; restore it first"));
     }
-    let (secret, lifetime_ms) = (Secret::draw()?, u64::from(expires_in_s) * 1_000);
+    let secret = Secret::draw()?;
+    let lifetime_ms = u64::from(expires_in_s) * 1_000;
     let token = format!("{PREFIX}{}.{}", secret.text(), backend.key.id());
     let (code, _) = parse(&token).ok_or_else(|| ApiError::internal(&"a new token is malformed"))?;
     let code = NewCode { code, purpose: CodePurpose::LogIn, account: user.account, lifetime_ms };

@@ -80,10 +80,12 @@ pub(super) async fn count_unread(
     if request.users.len() > USERS {
         return Err(ApiError::invalid(format!("users: at most {USERS} ids")));
     }
-    let (accounts, node) = (backend.find_users("users", &request.users).await?, backend.node());
+    let accounts = backend.find_users("users", &request.users).await?;
+    let node = backend.node();
     let partitions = backend.api.hub().published().partitions();
     futures::future::try_join_all(partitions.map(|partition| node.catch_up(partition))).await?;
-    let (mut users, mut unknown) = (Vec::new(), Vec::new());
+    let mut users = Vec::new();
+    let mut unknown = Vec::new();
     // One read for each user, so that other accounts get their turns.
     for (id, account) in request.users.into_iter().zip(accounts) {
         let Some(account) = account else {
@@ -98,16 +100,21 @@ pub(super) async fn count_unread(
 }
 
 fn count(state: &impl StateRead, backend: &Backend, id: String, account: AccountId) -> Result<UnreadOfUser, ReadError> {
-    let (hub, mut all) = (backend.api.hub(), Vec::new());
+    let hub = backend.api.hub();
+    let mut all = Vec::new();
     let mut note = |Unread { id, row, member, messages, mentions }| {
         if row.backend() == Some(backend.account()) {
-            let (key, id, read, time_ms) = (row.app_key(), id.to_string(), member.read.0, row.last_event_time_ms);
+            let key = row.app_key();
+            let id = id.to_string();
+            let read = member.read.0;
+            let time_ms = row.last_event_time_ms;
             all.push(UnreadConversation { key, id, messages, mentions: mentions.len(), read, time_ms });
         }
         all.len() < UNREAD_CONVERSATIONS
     };
     let is_searched = inbox::unread(state, hub.published(), (account, &hub.blocked_by(account)), &mut note)?;
-    let (messages, conversations) = (all.iter().map(|one| one.messages).sum(), all.len());
+    let messages = all.iter().map(|one| one.messages).sum();
+    let conversations = all.len();
     all.sort_by_key(|one| Reverse(one.time_ms));
     all.truncate(NAMED);
     let complete = is_searched && conversations < UNREAD_CONVERSATIONS;

@@ -277,7 +277,8 @@ pub(super) async fn delete_user(
     body: Body,
 ) -> Result<Json<User>, ApiError> {
     let now = now || has_switch(body, "now").await;
-    let (user, api) = (backend.user(&id).await?, &backend.api);
+    let user = backend.user(&id).await?;
+    let api = &backend.api;
     let wanted_ms = if now { api.node().clock().earliest_ms() } else { api.erase_at_ms() };
     // A repeat must not delay the erasure.
     let erase_at_ms = user.erase_at_ms.map_or(wanted_ms, |planned_ms| planned_ms.min(wanted_ms));

@@ -220,15 +220,18 @@ pub(in crate::http) async fn refresh(
 ) -> Result<Json<Refreshed>, ApiError> {
     api.0.limits.refresh(from, api.node().now_ms())?;
     let token = refresh_token(rove_text::trim(&request.refresh_token)).ok_or_else(refresh_refused)?;
-    let (presented, now_ms) = (token.presented(), api.node().now_ms());
+    let presented = token.presented();
+    let now_ms = api.node().now_ms();
     // An invented token must not cause an entry in the log.
     let absent = |found: &Result<bool, DirectoryError>| matches!(found, Ok(false));
     let known = api.node().read_directory_linearizable(absent, move |rows| presented.is_known(rows, now_ms)).await?;
     if !known.map_err(|error| ApiError::internal(&error))? {
         return Err(refresh_refused());
     }
-    let (tokens, lifetimes) = (Tokens::draw()?, api.lifetimes());
-    let (access, refresh) = (tokens.new_access(lifetimes), tokens.new_refresh(lifetimes));
+    let tokens = Tokens::draw()?;
+    let lifetimes = api.lifetimes();
+    let access = tokens.new_access(lifetimes);
+    let refresh = tokens.new_refresh(lifetimes);
     let outcome = api.node().run(&DirectoryCommand::ExchangeRefresh { presented, access, refresh }).await?;
     let refresh_token = match outcome {
         DirectoryOutcome::Exchanged(seal) => tokens.sealed_refresh(&token, seal),

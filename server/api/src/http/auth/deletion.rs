@@ -45,7 +45,8 @@ pub(in crate::http) async fn delete_account(
 ) -> Result<Json<AccountDeleted>, ApiError> {
     policy::check(&api, Action::DeleteAccount)?;
     let verified = identities::proven(&api, actor, from, request.password, request.id_token).await?;
-    let (owner, erase_at_ms) = (Some((actor.device, verified)), api.erase_at_ms());
+    let owner = Some((actor.device, verified));
+    let erase_at_ms = api.erase_at_ms();
     let command = DirectoryCommand::DeleteAccount { account: actor.account, owner, erase_at_ms };
     passwords::done(api.node().run(&command).await?)?;
     Ok(Json(AccountDeleted { erase_at_ms }))

@@ -21,7 +21,8 @@ fn key(from: IpAddr, handle: &str) -> Digest {
 /// Counts an attempt to log in with a normalised handle. Reads the directory only if the result
 /// depends on it.
 pub(super) async fn attempt(api: &Api, from: IpAddr, handle: &str) -> Result<(), ApiError> {
-    let (limits, now_ms) = (&api.0.limits, api.node().now_ms());
+    let limits = &api.0.limits;
+    let now_ms = api.node().now_ms();
     if limits.admits_only_if_known(from, handle, now_ms) {
         let key = key(from, handle);
         if read(api, move |directory| directory.link(&key)).await?.is_some() {

@@ -172,7 +172,8 @@ fn random<const N: usize>() -> Result<[u8; N], ApiError> {
 /// Returns the PHC string of a new salt and the output that `output` computes with it.
 fn phc(output: impl FnOnce(&Params, Salt<'_>) -> password_hash::Result<Output>) -> Result<String, ApiError> {
     let failed = |error: password_hash::Error| ApiError::internal(&error);
-    let (params, salt) = (params()?, SaltString::encode_b64(&random::<16>()?).map_err(failed)?);
+    let params = params()?;
+    let salt = SaltString::encode_b64(&random::<16>()?).map_err(failed)?;
     let hash = PasswordHash {
         algorithm: Algorithm::Argon2id.ident(),
         version: Some(Version::V0x13.into()),
@@ -247,7 +248,8 @@ mod tests {
     #[tokio::test]
     async fn rove_7_3_5_a_hash_of_an_older_release_matches_other_forms() {
         let passwords = Passwords::new(HashLimits::default(), Arc::default()).unwrap();
-        let (composed, decomposed) = ("K\u{f6}lner Dom", "Ko\u{308}lner Dom");
+        let composed = "K\u{f6}lner Dom";
+        let decomposed = "Ko\u{308}lner Dom";
         for (set, typed, is_right) in [
             (decomposed, composed, true),
             (composed, decomposed, true),

@@ -116,7 +116,8 @@ pub(in crate::http) async fn remove(access: Access) -> Result<StatusCode, ApiErr
         (status = 404, body = ErrorBody), (status = 429, body = ErrorBody), (status = 503, body = ErrorBody)))]
 pub(in crate::http) async fn download(access: Access, Peer(from): Peer, head: Parts) -> Result<Response, ApiError> {
     let [account, avatar] = segments(head.uri.path());
-    let (account, avatar) = (AccountId(parse("account", account)?), parse("avatar", avatar)?);
+    let account = AccountId(parse("account", account)?);
+    let avatar = parse("avatar", avatar)?;
     let file = access.node().avatar(account, avatar).await.map_err(|code| refused(code, MISSING))?;
     if policy::findable(&access.api, access.actor.account, [account].into()).await?.is_empty() {
         return Err(refused(ErrorCode::NotFound, MISSING));

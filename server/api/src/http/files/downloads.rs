@@ -70,7 +70,8 @@ pub(super) async fn serve(
     file: FileRef,
 ) -> Result<Response, ApiError> {
     let field = |name: HeaderName| head.headers.get(name).and_then(|value| value.to_str().ok());
-    let (tag, size) = (format!("\"{}\"", file.sha256), file.size);
+    let tag = format!("\"{}\"", file.sha256);
+    let size = file.size;
     if field(header::IF_NONE_MATCH).is_some_and(|tags| tags == "*" || tags.contains(&tag)) {
         return Ok((StatusCode::NOT_MODIFIED, FIELDS, [(header::ETAG, tag)]).into_response());
     }

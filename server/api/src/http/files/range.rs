@@ -19,7 +19,8 @@ impl Wanted {
             ("", suffix) => Some(size.saturating_sub(number(suffix)?)..size),
             (first, "") => Some(number(first)?..size),
             (first, last) => {
-                let (first, last) = (number(first)?, number(last)?);
+                let first = number(first)?;
+                let last = number(last)?;
                 (first <= last).then(|| first..last.saturating_add(1).min(size))
             }
         });

@@ -49,7 +49,8 @@ pub(in crate::http) async fn create(
     State(api): State<Api>,
     Bearer(actor): Bearer,
 ) -> Result<Json<TransferToken>, ApiError> {
-    let (secret, now_ms) = (Secret::draw()?, api.node().now_ms());
+    let secret = Secret::draw()?;
+    let now_ms = api.node().now_ms();
     api.hub().limits().transfer_token(actor.account, now_ms)?;
     let key = key(actor.device, secret.digest());
     let link = LinkRow { key, account: actor.account, expires_ms: now_ms + LIFETIME_MS };
@@ -80,7 +81,8 @@ impl Access {
     /// Fails if the device was revoked, or its account suspended. Reads the directory only after a
     /// revocation of any device, so a transfer can call this for each of its parts.
     pub(super) async fn check(&mut self) -> Result<(), ApiError> {
-        let (revocations, device) = (self.api.node().revocations(), self.actor.device);
+        let revocations = self.api.node().revocations();
+        let device = self.actor.device;
         if revocations != self.revocations && !read(&self.api, move |directory| directory.admits(device)).await? {
             return Err(revoked());
         }

@@ -136,7 +136,8 @@ async fn check(api: &Api, from: IpAddr, head: &Parts) -> Result<(Incoming, Uploa
     if matches!(source, Source::Body { offset: 0 } | Source::Copy(_)) {
         may_begin(&access, size).await?;
     }
-    let (scope, file) = (Scope::Conversation(conversation), FileRef { sha256, size });
+    let scope = Scope::Conversation(conversation);
+    let file = FileRef { sha256, size };
     let upload = Upload { scope, file, account: access.actor.account };
     Ok((Incoming::enter(access, head, from, Some((conversation, sha256))).await?, upload, source))
 }
@@ -160,14 +161,17 @@ async fn known(access: &Access, (conversation, sha256): UploadName) -> Result<Pr
 /// Returns the size and the source of a forwarded file. `message` is `{conversation}/{seq}`.
 async fn original(access: &Access, message: &str, sha256: FileHash) -> Result<(u64, Source), ApiError> {
     let (conversation, seq) = message.split_once('/').unwrap_or_default();
-    let (conversation, seq) = (parse("Rove-Copy-From", conversation)?, Seq(parse("Rove-Copy-From", seq)?));
+    let conversation = parse("Rove-Copy-From", conversation)?;
+    let seq = Seq(parse("Rove-Copy-From", seq)?);
     Ok((downloads::visible(access, conversation, seq, sha256).await?.size, Source::Copy(conversation)))
 }
 
 /// Checks that the account may have one more file of this size.
 async fn may_begin(access: &Access, size: u64) -> Result<(), ApiError> {
-    let (api, account) = (&access.api, access.actor.account);
-    let (files, limits) = (&api.0.files, api.0.files.limits());
+    let api = &access.api;
+    let account = access.actor.account;
+    let files = &api.0.files;
+    let limits = api.0.files.limits();
     if size > limits.file_bytes {
         return Err(files.error(MediaError::TooLarge));
     }
@@ -200,7 +204,9 @@ struct Piece {
 impl Piece {
     fn parse(method: &Method, fields: &HeaderMap) -> Result<Self, ApiError> {
         let missing = |name| ApiError::invalid(format!("the field {name} is missing"));
-        let (offset, size, length) = (number(fields, OFFSET)?, number(fields, LENGTH)?, content_length(fields));
+        let offset = number(fields, OFFSET)?;
+        let size = number(fields, LENGTH)?;
+        let length = content_length(fields);
         let is_last = match text(fields, COMPLETE)? {
             None => None,
             Some("?0") => Some(false),

@@ -49,7 +49,10 @@ mod tests {
         // HEADERS, DATA with a length of two bytes, empty DATA, and an unknown frame.
         let stream = [1, 2, 0, 0, 0, 0x40, 3, 1, 1, 1, 0, 0, 0x21, 1, 0];
         for packet in 1..=stream.len() {
-            let (mut frames, mut ends, mut end, mut data) = (Frames::default(), Vec::new(), 0, 0);
+            let mut frames = Frames::default();
+            let mut ends = Vec::new();
+            let mut end = 0;
+            let mut data = 0;
             for mut bytes in stream.chunks(packet) {
                 while !bytes.is_empty() {
                     let (length, is_data) = frames.next(bytes);

@@ -42,7 +42,8 @@ impl Pair {
     /// `window` is how many unread bytes the client takes on all streams together.
     async fn with_window(router: Router, unread: Duration, window: u32) -> Self {
         let dir = tempfile::tempdir().unwrap();
-        let (cert, key) = (dir.path().join("cert.pem"), dir.path().join("key.pem"));
+        let cert = dir.path().join("cert.pem");
+        let key = dir.path().join("key.pem");
         make_development_certificate(&cert, &key, None).unwrap();
         let identity = Identity::load(&cert, &key).unwrap();
         let pin = rove_quic::spki_pin(&identity.chain()[0]).unwrap();
@@ -175,8 +176,10 @@ async fn a_response_whose_body_fails_does_not_look_complete() {
 
 #[tokio::test]
 async fn shutdown_answers_pending_requests_and_closes_connections() {
-    let (began, proceed) = (Arc::new(Notify::new()), Arc::new(Notify::new()));
-    let (began_there, proceed_there) = (began.clone(), proceed.clone());
+    let began = Arc::new(Notify::new());
+    let proceed = Arc::new(Notify::new());
+    let began_there = began.clone();
+    let proceed_there = proceed.clone();
     let slow = post(move || async move {
         began_there.notify_one();
         proceed_there.notified().await;

@@ -94,7 +94,8 @@ fn unreadable(cause: impl Display) -> ApiError {
 }
 
 async fn parts(request: Request) -> Result<Vec<(String, String)>, ApiError> {
-    let (mut parts, mut fields) = (Multipart::from_request(request, &()).await.map_err(unreadable)?, Vec::new());
+    let mut parts = Multipart::from_request(request, &()).await.map_err(unreadable)?;
+    let mut fields = Vec::new();
     while let Some(part) = parts.next_field().await.map_err(unreadable)? {
         let name = part.name().unwrap_or_default().to_owned();
         if part.file_name().is_some() && !["text", "payload"].contains(&name.as_str()) {
@@ -123,7 +124,8 @@ fn is_message(object: &Map<String, Value>) -> bool {
 }
 
 fn of_fields(fields: Vec<(String, String)>) -> Result<NewMessage, ApiError> {
-    let (mut members, mut mentions) = (Vec::<(String, Value)>::new(), Vec::new());
+    let mut members = Vec::<(String, Value)>::new();
+    let mut mentions = Vec::new();
     for (name, value) in fields {
         match name.as_str() {
             "payload" => members.extend(object(&value).map_err(|error| unreadable(format!("payload: {error}")))?),

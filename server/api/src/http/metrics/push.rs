@@ -69,7 +69,8 @@ impl Collector for PushCollector {
             let queued_now = i64::try_from(read(&counters.queued)).unwrap_or(i64::MAX);
             ConstGauge::new(queued_now).encode(queued.encode_family(&[label(service)])?)?;
         }
-        let (help, unit) = ("Time until the push service answered an attempt", Some(&Unit::Seconds));
+        let help = "Time until the push service answered an attempt";
+        let unit = Some(&Unit::Seconds);
         let mut attempts = encoder.encode_descriptor("push_attempt_duration", help, unit, MetricType::Histogram)?;
         for (service, counters) in self.0.counters() {
             let buckets = buckets(&TIMES_MS, &counters.times);

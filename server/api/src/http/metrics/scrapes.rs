@@ -40,7 +40,8 @@ mod tests {
 
     #[tokio::test]
     async fn waiting_requests_share_one_encoding_and_none_gets_an_old_one() {
-        let (scrapes, encodings) = (Scrapes::default(), Cell::new(0));
+        let scrapes = Scrapes::default();
+        let encodings = Cell::new(0);
         let scrape = async || scrapes.next(|| Ok(encodings.replace(encodings.get() + 1).to_string())).await.unwrap();
         let began = Instant::now();
         assert_eq!(scrape().await, "0");

@@ -22,7 +22,9 @@ pub(super) struct Sender {
 
 pub(super) fn sender(proxy: IpAddr, fields: &HeaderMap, is_proxy: impl Fn(IpAddr) -> bool) -> Sender {
     let is_local = |address| Network::of(address).is_local();
-    let (mut address, mut is_local_client, mut has_local_path) = (proxy.to_canonical(), false, true);
+    let mut address = proxy.to_canonical();
+    let mut is_local_client = false;
+    let mut has_local_path = true;
     for next in from_the_right(fields) {
         has_local_path &= is_local(address);
         // A proxy on loopback that names itself may have got the request from a further one there.

@@ -107,7 +107,8 @@ mod tests {
 
     #[test]
     fn each_network_behind_a_proxy_has_its_own_places() {
-        let (router, mut open) = (router(&Arc::default()), Vec::new());
+        let router = router(&Arc::default());
+        let mut open = Vec::new();
         for client in ["192.0.2.1", "198.51.100.1", "unknown"] {
             for count in 0..=REQUESTS.per_network {
                 let mut answer = Box::pin(router.clone().oneshot(from([127, 0, 0, 1], client)));

@@ -76,7 +76,8 @@ async fn a_false_invitation_reveals_no_handle_and_costs_no_hash() {
 async fn a_reset_that_cannot_succeed_costs_no_hash_and_counts_as_failed() {
     let server = Server::limited(true).await;
     let id = |answer: Answer| AccountId(answer.body["account"].as_u64().unwrap());
-    let (alice, bob) = (id(server.sign_up("alice").await), id(server.sign_up("bob").await));
+    let alice = id(server.sign_up("alice").await);
+    let bob = id(server.sign_up("bob").await);
     let expired = server.code(CodePurpose::Reset, alice, 0).await;
     let suspended = server.code(CodePurpose::Reset, bob, DAY_MS).await;
     server.node.run(&DirectoryCommand::SuspendAccount { account: bob }).await.unwrap();

@@ -33,7 +33,8 @@ impl Events {
     async fn next(&mut self) -> Option<Event> {
         loop {
             while let Some((block, rest)) = self.text.split_once("\n\n") {
-                let (block, rest) = (block.to_owned(), rest.to_owned());
+                let block = block.to_owned();
+                let rest = rest.to_owned();
                 self.text = rest;
                 let field = |name: &str| {
                     block.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(": ")).map(str::to_owned)
@@ -118,7 +119,8 @@ impl Server {
             body: text.as_bytes().to_vec().into(),
             extensions: Extensions::default(),
         };
-        let (actor, post) = (actor(by), post.encode_body().into());
+        let actor = actor(by);
+        let post = post.encode_body().into();
         let writer = WriterId(u128::from(actor.device.0).to_le_bytes());
         let posted = self.act(id, &ConversationCommand::Post { conversation: id, actor, writer, post }).await;
         let ConversationOutcome::Posted(posted) = posted else { panic!("{posted:?}") };
@@ -140,7 +142,8 @@ fn actor(answer: &Answer) -> Actor {
 async fn a_stream_sends_every_conversation_then_changed_ones() {
     let server = Server::start().await;
     server.configure(900_000, NotificationLimits { previews: true, ..NotificationLimits::default() });
-    let (alice, bob) = (server.sign_up("alice").await, server.sign_up("bob").await);
+    let alice = server.sign_up("alice").await;
+    let bob = server.sign_up("bob").await;
     let id = server.direct(&bob, &alice).await;
     server.post(id, &bob, 1, "Are you there?").await;
     let mut events = server.events(alice.secret("access_token"), None).await;
@@ -167,7 +170,8 @@ async fn a_stream_sends_every_conversation_then_changed_ones() {
 #[tokio::test]
 async fn rove_7_8_3_an_unknown_id_gets_all_conversations() {
     let server = Server::start().await;
-    let (alice, bob) = (server.sign_up("alice").await, server.sign_up("bob").await);
+    let alice = server.sign_up("alice").await;
+    let bob = server.sign_up("bob").await;
     server.direct(&bob, &alice).await;
     let (_, bobs_id) = server.events(bob.secret("access_token"), None).await.synced().await;
     for id in ["17", "", "not an id", &bobs_id] {
@@ -194,7 +198,8 @@ async fn rove_7_8_4_a_stream_ends_when_its_token_expires() {
 #[tokio::test]
 async fn rove_7_8_4_a_stream_ends_when_its_device_is_revoked() {
     let server = Server::start().await;
-    let (phone, laptop) = (server.sign_up("alice").await, server.log_in("alice", PASSWORD).await);
+    let phone = server.sign_up("alice").await;
+    let laptop = server.log_in("alice", PASSWORD).await;
     let mut events = server.events(phone.secret("access_token"), None).await;
     let mut others = server.events(laptop.secret("access_token"), None).await;
     events.synced().await;
@@ -210,7 +215,8 @@ async fn rove_7_8_4_a_stream_ends_when_its_device_is_revoked() {
 #[tokio::test]
 async fn a_stream_continues_when_the_state_is_replaced() {
     let server = Server::start().await;
-    let (alice, bob) = (server.sign_up("alice").await, server.sign_up("bob").await);
+    let alice = server.sign_up("alice").await;
+    let bob = server.sign_up("bob").await;
     let mut events = server.events(alice.secret("access_token"), None).await;
     events.synced().await;
     server.hub.reset(PartitionId(1), 0);
@@ -249,8 +255,10 @@ async fn rove_7_8_5_a_draining_or_full_node_answers_200_with_a_delay() {
 #[tokio::test]
 async fn the_removal_from_a_group_is_sent_only_once() {
     let server = Server::start().await;
-    let (alice, bob) = (server.sign_up("alice").await, server.sign_up("bob").await);
-    let (owner, member) = (actor(&bob), actor(&alice));
+    let alice = server.sign_up("alice").await;
+    let bob = server.sign_up("bob").await;
+    let owner = actor(&bob);
+    let member = actor(&alice);
     let id = ConversationId::group(owner.account, [1; 16]);
     let members = vec![(member.account, Role::Member)];
     let made = ConversationCommand::CreateGroup { actor: owner, nonce: [1; 16], title: "Lunch".to_owned(), members };
@@ -272,10 +280,13 @@ async fn the_removal_from_a_group_is_sent_only_once() {
 #[tokio::test]
 async fn a_removal_is_sent_although_a_later_post_is_not_published_yet() {
     let server = Server::start().await;
-    let (alice, bob) = (server.sign_up("alice").await, server.sign_up("bob").await);
-    let (owner, member) = (actor(&bob), actor(&alice));
+    let alice = server.sign_up("alice").await;
+    let bob = server.sign_up("bob").await;
+    let owner = actor(&bob);
+    let member = actor(&alice);
     let id = ConversationId::group(owner.account, [1; 16]);
-    let (members, changes) = (vec![(member.account, Role::Member)], vec![(member.account, Role::None)]);
+    let members = vec![(member.account, Role::Member)];
+    let changes = vec![(member.account, Role::None)];
     server
         .act(id, &ConversationCommand::CreateGroup { actor: owner, nonce: [1; 16], title: String::new(), members })
         .await;
@@ -283,7 +294,8 @@ async fn a_removal_is_sent_although_a_later_post_is_not_published_yet() {
     let posts = [server.post(id, &bob, 1, "She is gone").await, server.post(id, &bob, 2, "For good").await];
 
     // The node does not know this hub, so the test decides what is published.
-    let (partitions, pull) = (server.node.partitions(), PullThreshold::default());
+    let partitions = server.node.partitions();
+    let pull = PullThreshold::default();
     let hub = Hub::new(&HubConfig { partitions, heartbeat: LONG, pull, refusals: Arc::default() });
     let publish = |changed| hub.publish(server.node.partition_of(id), &[Effect::Shared { conversation: id, changed }]);
     let Ok(mut feed) = Feed::open(&hub, &server.node, member, None, false, 1) else { panic!("there is room") };

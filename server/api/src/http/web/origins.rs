@@ -84,7 +84,8 @@ mod tests {
 
     #[test]
     fn nodes_configured_pages_and_local_pages_are_allowed() {
-        let (configured, nodes) = (["https://app.example".to_owned()], ["a.example:7683", "b.example:443"]);
+        let configured = ["https://app.example".to_owned()];
+        let nodes = ["a.example:7683", "b.example:443"];
         let allowed = |origin| is_allowed(origin, &configured, &nodes.map(str::to_owned));
         for origin in ["https://app.example", "https://a.example:7683", "https://b.example", "http://localhost:5173"] {
             assert!(allowed(origin), "{origin}");

@@ -45,7 +45,8 @@ impl Backups {
         assert!(done.kept.iter().all(|id| self.previous.chunks.contains(id)));
 
         let chunks = [&done.kept[..], &done.read].concat();
-        let (rows, (full, _)) = (rows_in(chunks.iter().map(|id| &self.objects[id])), cut(&state.store, &[]));
+        let rows = rows_in(chunks.iter().map(|id| &self.objects[id]));
+        let (full, _) = cut(&state.store, &[]);
         assert!(rows == rows_in(&full) && rows == scanned(&state.store, false, usize::MAX), "the rows differ");
         assert_eq!(done.kept_bytes + done.read_bytes, full.iter().map(|chunk| chunk.len() as u64).sum::<u64>());
         (self.previous, self.map) = (Previous { layers: done.layers.clone(), chunks }, map.map(Arc::new));
@@ -72,7 +73,8 @@ impl Model {
     }
 
     fn command(&mut self) {
-        let (at, index) = (self.below(self.groups.len()), self.state.log.len());
+        let at = self.below(self.groups.len());
+        let index = self.state.log.len();
         let group = self.groups[at];
         let head = read::conversation(&self.state.store, ONE, group).unwrap().map_or(0, |row| row.head.0);
         let target = Seq(1 + self.below(usize::try_from(head).unwrap().max(1)) as u64);
@@ -82,7 +84,8 @@ impl Model {
         };
         let commands = match self.below(40) {
             0..16 => {
-                let (seconds, posts) = (self.below(200) as u64, [1, 3, 40][self.below(3)]);
+                let seconds = self.below(200) as u64;
+                let posts = [1, 3, 40][self.below(3)];
                 let extensions = Extensions::default().with_expiry((1..40).contains(&seconds).then_some(seconds));
                 let post =
                     |_| self.state.post_with(group, (EventKind::Message, Seq(0)), text.clone(), extensions.clone());
@@ -135,7 +138,9 @@ impl Model {
 
 #[test]
 fn a_backup_of_changes_has_the_rows_of_a_full_one() {
-    let (mut kept, mut read, mut erased) = (0, 0, [0; 2]);
+    let mut kept = 0;
+    let mut read = 0;
+    let mut erased = [0; 2];
     for seed in 0..24 {
         println!("seed {seed}");
         let mut state = State::raised();
@@ -166,7 +171,8 @@ fn a_backup_of_changes_has_the_rows_of_a_full_one() {
 
 #[test]
 fn new_messages_and_a_deletion_are_all_that_a_backup_reads() {
-    let (mut state, mut backups) = (State::raised(), Backups::new(Sizes::REAL, 10_000));
+    let mut state = State::raised();
+    let mut backups = Backups::new(Sizes::REAL, 10_000);
     let groups: Vec<_> = (0..40).map(|number| state.group(number)).collect();
     for group in &groups {
         state.say(*group, 1_020);
@@ -193,7 +199,8 @@ fn new_messages_and_a_deletion_are_all_that_a_backup_reads() {
 
 #[test]
 fn a_week_a_lost_backup_or_a_limit_causes_a_full_read() {
-    let (mut state, mut backups) = (State::raised(), Backups::new(SMALL, 10_000));
+    let mut state = State::raised();
+    let mut backups = Backups::new(SMALL, 10_000);
     let group = state.group(1);
     state.say(group, 100);
     let times = [5, 6, FULL_READ_MS + 4, FULL_READ_MS + 5, FULL_READ_MS + 6, 7, 8];

@@ -110,7 +110,8 @@ mod tests {
     /// handovers.
     fn run(view: &mut View) -> usize {
         let mut spreaders: Vec<_> = view.heirs.keys().map(|node| Spreader::new(*node, 0)).collect();
-        let (mut moves, mut moved) = (0, 0);
+        let mut moves = 0;
+        let mut moved = 0;
         for now in (0..).step_by(1_000) {
             if now - moved > 10 * CALM_MS {
                 return moves;
@@ -171,7 +172,8 @@ mod tests {
             let mut view = view(&leads);
             let moves = run(&mut view);
             let counts = counts(&view);
-            let (least, most) = (counts.iter().min().unwrap(), counts.iter().max().unwrap());
+            let least = counts.iter().min().unwrap();
+            let most = counts.iter().max().unwrap();
             prop_assert!(most - least <= 1, "{:?}", counts);
             prop_assert!(moves <= leads.iter().sum());
             prop_assert_eq!(run(&mut view), 0);

@@ -31,7 +31,8 @@ fn meet(formations: &mut [Formation]) {
         let mut news = false;
         for from in 0..formations.len() {
             for to in (0..formations.len()).filter(|to| *to != from) {
-                let (node, introduction) = (formations[from].me.node, formations[from].introduction());
+                let node = formations[from].me.node;
+                let introduction = formations[from].introduction();
                 news |= formations[to].hear(node, &introduction).unwrap();
             }
         }
@@ -298,7 +299,8 @@ fn a_binary_that_cannot_apply_the_current_version_is_rejected() {
         node: NodeId(3),
         why: CannotApply { needed: 2, has: ApplyVersions { lowest: 1, highest: 1 } },
     };
-    let (newer, older) = (all[0].introduction(), all[2].introduction());
+    let newer = all[0].introduction();
+    let older = all[2].introduction();
     assert_eq!(all[2].hear(NodeId(1), &newer), Err(cannot.clone()));
     assert_eq!(all[0].hear(NodeId(3), &older), Err(cannot));
     assert!(all[0].strangers().is_empty(), "no operator can admit it");

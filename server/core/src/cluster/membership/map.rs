@@ -84,7 +84,8 @@ const SPREAD_BIT: u8 = 0x80;
 
 impl From<Stored> for MemberMap {
     fn from(Stored { version, nodes, founders, shards, replicas, placement }: Stored) -> Self {
-        let (replicas, spread) = (replicas & !SPREAD_BIT, replicas & SPREAD_BIT != 0);
+        let spread = replicas & SPREAD_BIT != 0;
+        let replicas = replicas & !SPREAD_BIT;
         Self { version, nodes, founders, shards, replicas, placement, spread }
     }
 }
@@ -269,7 +270,8 @@ impl MemberMap {
         if address.len() > ADDRESS_BYTES {
             return Err(ChangeError::Address(address.to_owned()));
         }
-        let (rebuild, address) = (old.rebuild + 1, address.to_owned());
+        let rebuild = old.rebuild + 1;
+        let address = address.to_owned();
         self.with(node, Member { store, rebuild, address, standing: Standing::Member })
     }
 

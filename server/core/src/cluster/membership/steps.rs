@@ -36,7 +36,8 @@ pub fn next_step(
 
 pub fn follows(map: &MemberMap, partition: PartitionId, group: &Group) -> bool {
     let same = |wanted: &mut dyn Iterator<Item = GroupMember>, there: &[GroupMember]| {
-        let (mut wanted, mut there): (Vec<_>, _) = (wanted.collect(), there.to_vec());
+        let mut wanted: Vec<_> = wanted.collect();
+        let mut there = there.to_vec();
         wanted.sort_unstable();
         there.sort_unstable();
         wanted == there

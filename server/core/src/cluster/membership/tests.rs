@@ -41,7 +41,8 @@ fn change(change: MemberChange) -> Step {
 fn a_replacement_catches_up_before_it_replaces_the_old_replica() {
     let map = founded(3).replace(NodeId(3), store(9), None).unwrap();
     assert!(map.may_follow(None) && map.version == 1);
-    let (old, new) = (id(3, 0), id(3, 1));
+    let old = id(3, 0);
+    let new = id(3, 1);
     let away = |replica| if replica == old { OFFLINE } else { READY };
     let step = |group: &Group, progress: &dyn Fn(u64) -> Progress| next_step(&map, ANY, 1, group, progress);
     assert_eq!(step(&group(&[1, 2, old], &[]), &away), Some(change(MemberChange::AddLearner(new))));
@@ -175,7 +176,8 @@ fn a_spread_cluster_has_up_to_24_members() {
 
 #[test]
 fn spread_is_one_bit_of_the_released_format() {
-    let (map, spread) = (founded(4), MemberMap { spread: true, ..founded(4) });
+    let map = founded(4);
+    let spread = MemberMap { spread: true, ..founded(4) };
     let released = (map.version, &map.nodes, &map.founders, &map.shards, map.replicas, &map.placement);
     assert_eq!(map.encode(), crate::versioned::encode(2, &released));
     assert_eq!(MemberMap::decode(&spread.encode()), Ok(spread));
@@ -267,7 +269,8 @@ impl Model {
 /// Returns whether every majority of `before` shares a voter with every majority of `after`. That
 /// is the case if they differ by at most one voter.
 fn overlap(before: &[GroupMember], after: &[GroupMember]) -> bool {
-    let (before, after): (BTreeSet<_>, BTreeSet<_>) = (before.iter().collect(), after.iter().collect());
+    let before: BTreeSet<_> = before.iter().collect();
+    let after: BTreeSet<_> = after.iter().collect();
     before.symmetric_difference(&after).count() <= 1
 }
 
@@ -414,14 +417,16 @@ fn the_advice_for_a_full_map_helps() {
 fn four() -> (MemberMap, GroupMember, PartitionId, PartitionId) {
     let map = founded(3).add(NodeId(4), store(4), "four:7684").unwrap();
     let votes = |votes: bool| (1..=6).map(PartitionId).find(|id| map.placement.has(*id, NodeId(4)) == votes).unwrap();
-    let (moves, stays) = (votes(true), votes(false));
+    let moves = votes(true);
+    let stays = votes(false);
     (map, id(4, 1), moves, stays)
 }
 
 #[test]
 fn every_node_follows_partitions_in_which_it_does_not_vote() {
     let (map, new, _, stays) = four();
-    let (three, settled) = (group(&[1, 2, 3], &[]), group(&[1, 2, 3], &[new]));
+    let three = group(&[1, 2, 3], &[]);
+    let settled = group(&[1, 2, 3], &[new]);
     for partition in [DIRECTORY, stays] {
         assert_eq!(next_step(&map, partition, 1, &three, |_| READY), Some(change(MemberChange::AddLearner(new))));
         assert_eq!(next_step(&map, partition, 1, &settled, |_| READY), None);

@@ -32,7 +32,8 @@ fn shards_are_spread_evenly_and_none_belongs_to_the_directory() {
         for shard in 0..SHARDS {
             count[usize::from(map.partition_of(ShardId(shard)).0)] += 1;
         }
-        let (least, most) = (count[1..].iter().min().unwrap(), count[1..].iter().max().unwrap());
+        let least = count[1..].iter().min().unwrap();
+        let most = count[1..].iter().max().unwrap();
         assert!(count[0] == 0 && most - least <= 1, "{partitions} partitions: {least} to {most}");
     }
 }
@@ -86,11 +87,13 @@ proptest! {
         first in 1..9_u64,
         changes in proptest::collection::vec(prop_oneof![Just(Change::Join), (0..9_usize).prop_map(Change::Leave)], 0..20),
     ) {
-        let (mut nodes, replicas) = (members(1..=first), 3);
+        let mut nodes = members(1..=first);
+        let replicas = 3;
         let mut placement = Placement::founded(partitions, &nodes, replicas);
         let mut next_node = first + 1;
         for change in changes {
-            let (before, was) = (placement.clone(), nodes.clone());
+            let before = placement.clone();
+            let was = nodes.clone();
             match change {
                 Change::Join if nodes.len() < 9 => {
                     nodes.insert(NodeId(next_node));

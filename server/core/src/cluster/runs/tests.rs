@@ -78,7 +78,8 @@ fn many_short_runs_do_not_make_a_disk_unknown() {
 #[test]
 fn a_disk_waits_until_one_peer_confirms_it_or_all_are_present() {
     let others = |two, three| BTreeMap::from([(NodeId(2), two), (NodeId(3), three)]);
-    let (known, unknown) = (Some(Testimony::Confirmed), Some(Testimony::Unknown));
+    let known = Some(Testimony::Confirmed);
+    let unknown = Some(Testimony::Unknown);
     let disk = disk(&[50]);
     assert_eq!(verdict(&disk, &others(None, None)), Verdict::WaitFor(vec![NodeId(2), NodeId(3)]));
     assert_eq!(verdict(&disk, &others(unknown, None)), Verdict::WaitFor(vec![NodeId(3)]));
@@ -214,11 +215,13 @@ fn story(seed: u64, checks: bool) -> Story {
     };
     (0..3).for_each(|node| model.start(node));
     let old = usize::try_from(model.below(3)).unwrap();
-    let (copied_at, restored_at) = (10 + model.below(60), 80 + model.below(60));
+    let copied_at = 10 + model.below(60);
+    let restored_at = 80 + model.below(60);
     let mut copy = None;
     // The posts at the moment of the copy, and whenever a process ended. There is one for each
     // second with contact.
-    let (mut copied, mut ended) = (0, Vec::new());
+    let mut copied = 0;
+    let mut ended = Vec::new();
     let mut no_contact = false;
     for second in 0..200 {
         if second == copied_at {

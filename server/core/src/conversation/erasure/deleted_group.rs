@@ -36,7 +36,8 @@ pub fn blank(event: &Event) -> Event {
 impl<S: StateRead> Eraser<'_, '_, S> {
     /// Erases the next events after a seq, and releases their files. Returns the last seq.
     pub(crate) fn blank_events(&mut self, id: ConversationId, after: Seq, head: Seq) -> Result<Seq, ReadError> {
-        let (mut seq, mut bytes) = (after, 0);
+        let mut seq = after;
+        let mut bytes = 0;
         while seq < head && seq.0 - after.0 < STEP_EVENTS && bytes < STEP_BYTES {
             seq = seq.next();
             let row = self.tx.event(id, seq)?;

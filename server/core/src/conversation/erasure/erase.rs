@@ -71,7 +71,8 @@ impl<S: StateRead> Eraser<'_, '_, S> {
     /// Removes the text of an edit's message, and the previews and mentions that went with it.
     pub(super) fn replace_text(&mut self, id: ConversationId, edit: &Event) -> Result<(), ReadError> {
         let row = self.tx.event(id, edit.refers_to)?;
-        let (message, text) = (decoded(&row)?, content::text(edit).unwrap_or_default());
+        let message = decoded(&row)?;
+        let text = content::text(edit).unwrap_or_default();
         let Some(mut rest) = message.replaced(&|link| text.is_empty() || text.contains(link)) else { return Ok(()) };
         if edit.extensions.has(PostExtension::Mentions) {
             // Clients keep the mentions that are not in a message's text when they edit it again.
@@ -82,7 +83,8 @@ impl<S: StateRead> Eraser<'_, '_, S> {
             return Ok(());
         }
         self.replace(id, &row, &rest)?;
-        let (mut dropped, kept) = (files_of(&message), files_of(&rest));
+        let mut dropped = files_of(&message);
+        let kept = files_of(&rest);
         dropped.retain(|file| !kept.contains(file));
         Files::new(self.tx).detach(id, &Event { extensions: rest.extensions.with_files(&dropped), ..message })
     }

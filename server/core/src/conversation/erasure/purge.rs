@@ -86,14 +86,17 @@ pub fn purge_step(
     after: Option<(ConversationId, Seq)>,
 ) -> Result<PurgeStep, ReadError> {
     let (from, to) = keys::events(partition, after);
-    let (mut rows, mut bytes, mut has_room) = (Vec::new(), 0, true);
+    let mut rows = Vec::new();
+    let mut bytes = 0;
+    let mut has_room = true;
     store.scan(&from, &to, false, &mut |key, value| {
         rows.push((keys::event_of(key), Bytes::copy_from_slice(value)));
         bytes += value.len();
         has_room = (rows.len() as u64) < STEP_EVENTS && bytes < STEP_BYTES;
         has_room
     })?;
-    let (mut step, mut events) = (PurgeStep::default(), Vec::new());
+    let mut step = PurgeStep::default();
+    let mut events = Vec::new();
     for (position, row) in rows {
         let (id, seq) = position.ok_or(ReadError::Inconsistent("an event's key is too short"))?;
         let event = decoded(&EventRow::read(row)?)?;
@@ -114,7 +117,8 @@ pub(super) fn is_due(
     before_ms: u64,
     body_of: impl FnOnce(Seq) -> Result<Option<Bytes>, ReadError>,
 ) -> Result<bool, ReadError> {
-    let (has_text, is_old) = (event.content_type != ContentType::Erased, event.time_ms < before_ms);
+    let has_text = event.content_type != ContentType::Erased;
+    let is_old = event.time_ms < before_ms;
     match event.kind.relation() {
         // A deleted message gets the expiry too, so that its line goes with the others.
         EventRelation::Item => Ok(event.kind.is_posted() && is_old && (has_text || event.expires_ms().is_none())),

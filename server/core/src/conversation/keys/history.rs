@@ -56,7 +56,8 @@ pub fn mark(partition: PartitionId) -> Vec<u8> {
 
 /// Returns the key of the next event, if `from` and `to` are keys of events in one conversation.
 pub(crate) fn next_event(from: &[u8], to: &[u8]) -> Option<Vec<u8>> {
-    let (partition, (id, seq)) = (partition_of(from)?, event_of(from)?);
+    let partition = partition_of(from)?;
+    let (id, seq) = event_of(from)?;
     let is_alike = from == event(partition, id, seq) && to == event(partition, id, event_of(to)?.1);
     is_alike.then(|| event(partition, id, Seq(seq.0.saturating_add(1))))
 }

@@ -31,7 +31,8 @@ impl<'t, 'a, S: StateRead> Admissions<'t, 'a, S> {
     ) -> Result<(), ReadError> {
         let row = self.tx.conversation_mut(id)?;
         row.consent = set(row.consent);
-        let (peers, consent) = (row.peers, row.consent);
+        let peers = row.peers;
+        let consent = row.consent;
         self.tx.hash_change(&id.0, &consent.bits());
         self.tx.emit(Effect::Consent { conversation: id, peers, consent });
         Ok(())

@@ -33,7 +33,8 @@ impl<S: StateRead> Membership<'_, '_, S> {
         row.member_count = count(&members, |_| true);
         row.owner_count = count(&members, |role| role == Role::Owner);
         advance(&mut row, &draft, self.tx.time_ms(), self.tx.counts());
-        let (first, consent) = (row.head, row.consent);
+        let first = row.head;
+        let consent = row.consent;
         self.tx.hash_change(&id.0, &counts(&row));
         if consent != Consent::ACCEPTED {
             self.tx.hash_change(&id.0, &consent.bits());

@@ -83,7 +83,8 @@ impl<S: StateRead> Membership<'_, '_, S> {
         let Some(member) = self.tx.find_member(id, account)? else {
             return Ok(failed(ErrorCode::NotFound));
         };
-        let (standing, is_member) = (member.standing, member.is_member());
+        let standing = member.standing;
+        let is_member = member.is_member();
         let Some(row) = self.tx.find_conversation(id)? else {
             return Ok(failed(ErrorCode::NotFound));
         };
@@ -186,7 +187,8 @@ impl<S: StateRead> Membership<'_, '_, S> {
             self.tx.put_new_member(id, account, MemberRow::outside());
         }
         let row = self.tx.conversation(id)?;
-        let (end, bit) = (End::of(row), row.block_of(account));
+        let end = End::of(row);
+        let bit = row.block_of(account);
         let key = keys::block(partition, account, peer);
         self.tx.append_row(key, BlockRow { blocked }.encode(self.tx.version()));
         Admissions::new(self.tx)

@@ -184,9 +184,12 @@ impl<S: StateRead> Membership<'_, '_, S> {
             return Ok(failed(ErrorCode::InvalidArgument));
         }
 
-        let (mut members, mut owners) = (Count::of(row.member_count), Count::of(row.owner_count));
+        let mut members = Count::of(row.member_count);
+        let mut owners = Count::of(row.owner_count);
         let end = End::of(row);
-        let (mut effective, mut invited, mut withdrawn) = (Vec::with_capacity(changes.len()), Vec::new(), Vec::new());
+        let mut effective = Vec::with_capacity(changes.len());
+        let mut invited = Vec::new();
+        let mut withdrawn = Vec::new();
         for (account, new) in changes {
             let old = self.tx.find_member(id, account)?.map_or(Role::None, |row| row.role);
             let change = RoleChange { account, old, new };
@@ -209,7 +212,8 @@ impl<S: StateRead> Membership<'_, '_, S> {
             owners.change(old == Role::Owner, new == Role::Owner);
             effective.push(change);
         }
-        let (members, owners) = (members.end()?, owners.end()?);
+        let members = members.end()?;
+        let owners = owners.end()?;
         if owners == 0 && members > 0 {
             return Ok(failed(ErrorCode::Forbidden));
         }
@@ -294,7 +298,8 @@ impl<S: StateRead> Membership<'_, '_, S> {
             return Ok(ConversationOutcome::Done);
         };
         let row = self.tx.conversation(id)?;
-        let (end, members) = (End::of(row), row.member_count.saturating_sub(u32::from(old != Role::None)));
+        let end = End::of(row);
+        let members = row.member_count.saturating_sub(u32::from(old != Role::None));
         let mut owners = row.owner_count.saturating_sub(u32::from(old == Role::Owner));
         let mut changes = vec![RoleChange { account, old, new: Role::None }];
         if old == Role::Owner && owners == 0 && members > 0 {

@@ -131,7 +131,8 @@ impl SettingValues {
     /// Makes one change. Returns it as the event shows it.
     pub(crate) fn change(&mut self, field: Field, apply: u16) -> Result<Field, ErrorCode> {
         const INVALID: ErrorCode = ErrorCode::InvalidArgument;
-        let (setting, value) = (Setting(field.id), &field.value);
+        let setting = Setting(field.id);
+        let value = &field.value;
         let text = |limit| std::str::from_utf8(value).ok().filter(|text| text.len() <= limit).ok_or(INVALID);
         match setting {
             Setting::Title => text(limits::TITLE)?.clone_into(&mut self.title),

@@ -39,12 +39,16 @@ impl<S: StateRead> Membership<'_, '_, S> {
             if row.member_count >= limits::MEMBERS {
                 return Ok(failed(ErrorCode::TooManyMembers));
             }
-            let (end, counts) = (End::of(row), (row.member_count + 1, row.owner_count));
+            let end = End::of(row);
+            let counts = (row.member_count + 1, row.owner_count);
             let joins = RoleChange { account: owner, old: Role::None, new: Role::Member };
             self.commit_changes(owner, id, end, &[joins], counts, Extensions::default())?;
         }
         let row = self.tx.conversation(id)?;
-        let (end, members, mut owners, backend) = (End::of(row), row.member_count, row.owner_count, row.backend());
+        let end = End::of(row);
+        let members = row.member_count;
+        let mut owners = row.owner_count;
+        let backend = row.backend();
         let others: BTreeSet<_> = demoted.into_iter().filter(|one| *one != owner && Some(*one) != backend).collect();
         let mut changes = Vec::new();
         for account in std::iter::once(owner).chain(others) {

@@ -67,7 +67,8 @@ impl<S: StateRead> Posts<'_, '_, S> {
         let Some(row) = self.tx.find_conversation(conversation)? else {
             return refused(no, ErrorCode::NotFound);
         };
-        let (end, backend) = (End::of(row), row.backend());
+        let end = End::of(row);
+        let backend = row.backend();
         let is_deleted = row.is_deleted();
         let is_preserved = row.is_preserved();
         let lacks_consent = row.lacks_consent(actor.account, post.kind);
@@ -110,7 +111,8 @@ impl<S: StateRead> Posts<'_, '_, S> {
             Some(code) => return self.reject_permanently(key, actor, no, digest, code),
             None => {}
         }
-        let (kind, target) = (post.kind, post.refers_to);
+        let kind = post.kind;
+        let target = post.refers_to;
         let event = Eraser::new(self.tx).without_lost_text(conversation, event_of(actor, writer, post))?;
         let extras = Extras::of(&event, self.tx.version());
         let draft = self.tx.draft(conversation, end, event);
@@ -121,7 +123,8 @@ impl<S: StateRead> Posts<'_, '_, S> {
         let counts = self.tx.counts();
         let row = self.tx.conversation_mut(conversation)?;
         advance(row, &draft, time_ms, counts);
-        let (seq, message_id) = (row.head, row.last_message_id);
+        let seq = row.head;
+        let message_id = row.last_message_id;
         self.tx.append(conversation, draft)?;
         self.writers.consume(self.tx, key, actor.device, RecordedPost { digest, recorded: Recorded::Posted(seq) })?;
         if accepts {
@@ -171,7 +174,8 @@ impl<S: StateRead> Posts<'_, '_, S> {
         match found.recorded {
             Recorded::Posted(seq) => {
                 let event = read::EventPrefix::of(&self.tx.event(key.0, seq)?.body())?;
-                let (message_id, time_ms) = (event.message_id, event.time_ms);
+                let message_id = event.message_id;
+                let time_ms = event.time_ms;
                 Ok(ConversationOutcome::Posted(PostedOutcome { post_no: no, seq, message_id, time_ms, read: false }))
             }
             Recorded::Refused(code) => Ok(refused(no, code, true, last.next())),

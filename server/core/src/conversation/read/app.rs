@@ -53,7 +53,9 @@ pub fn conversations(
     mut after: Option<ConversationId>,
     limit: usize,
 ) -> Result<Page<(ConversationId, ConversationRow), ConversationId>, ReadError> {
-    let (mut found, mut next, mut budget) = (Vec::new(), None, PAGE_MEMBERSHIPS);
+    let mut found = Vec::new();
+    let mut next = None;
+    let mut budget = PAGE_MEMBERSHIPS;
     for partition in partitions {
         let ids = match user {
             Some(user) => memberships_after(store, partition, user, after.take(), budget + 1)?,
@@ -298,7 +300,8 @@ pub fn messages(
     limit: usize,
     now_ms: u64,
 ) -> Result<Page<Present, Seq>, ReadError> {
-    let (mut found, mut bytes) = (Vec::new(), 0);
+    let mut found = Vec::new();
+    let mut bytes = 0;
     while after < head && found.len() < limit && bytes < PAGE_BYTES {
         let to = head.min(Seq(after.0 + (limit - found.len()) as u64));
         let part = events(store, partition, id, after.next(), to, PAGE_BYTES - bytes)?;

@@ -31,7 +31,8 @@ pub(crate) enum Age {
 
 /// Returns ranges that together have all keys of a partition. The first has the events.
 pub(crate) fn events_first(partition: PartitionId) -> [(Vec<u8>, Vec<u8>); 3] {
-    let ((first, end), (from, to)) = (keys::partition_range(partition), keys::events(partition, None));
+    let (first, end) = keys::partition_range(partition);
+    let (from, to) = keys::events(partition, None);
     [(from.clone(), to.clone()), (first, from), (to, end)]
 }
 

@@ -62,7 +62,8 @@ fn fetch_record(
     fetch: &FetchCommit,
     wants_welcome: impl FnOnce(&[DeviceId]) -> bool,
 ) -> Answer<FoundCommit> {
-    let (id, offset) = (fetch.conversation, fetch.offset as usize);
+    let id = fetch.conversation;
+    let offset = fetch.offset as usize;
     let Some(view) = View::read(store, partition, id, actor.account)? else { return Ok(Err(ErrorCode::NotFound)) };
     let range = (Seq(fetch.after.0.saturating_add(1)), fetch.until.min(view.row.head));
     let Some(seq) = first(store, &view.member, range, |seq| keys::commit(partition, id, seq))? else {

@@ -25,7 +25,9 @@ pub fn groups(
     search: &str,
     limit: usize,
 ) -> Result<GroupPage, ReadError> {
-    let (search, mut page, mut read) = (rove_text::fold(search), GroupPage::default(), 0);
+    let search = rove_text::fold(search);
+    let mut page = GroupPage::default();
+    let mut read = 0;
     let matches = |text: &str| search.is_empty() || rove_text::fold(text).contains(&search);
     super::all(store, keys::conversations(partition, after), &mut |key, row: ConversationRow| {
         let id = keys::conversation_of(key);

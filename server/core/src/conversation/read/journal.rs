@@ -31,7 +31,8 @@ pub fn erasures(
     account: AccountId,
     cursors: &[JournalCursor],
 ) -> Result<Erasures, ReadError> {
-    let (mut pages, mut budget) = (Vec::new(), ERASURES);
+    let mut pages = Vec::new();
+    let mut budget = ERASURES;
     for cursor in cursors {
         pages.push(page(store, partition_of(cursor.conversation), account, *cursor, &mut budget)?);
         if budget == 0 {
@@ -48,7 +49,8 @@ fn page(
     JournalCursor { conversation: id, after, .. }: JournalCursor,
     budget: &mut usize,
 ) -> Result<JournalPage, ReadError> {
-    let (mut until, mut found) = (after, Vec::<Erasure>::new());
+    let mut until = after;
+    let mut found = Vec::<Erasure>::new();
     if let Some(view) = View::read(store, partition, id, account)?.filter(|view| view.end() > Seq(0))
         && let Some(head) = journal_head(&view, view.newest(store, partition, id)?).filter(|head| head.newest > after)
     {
@@ -79,7 +81,9 @@ fn includes(later: Erasure, earlier: Erasure) -> bool {
 
 /// Returns an erasure if a device of the account may have the text.
 fn shown(view: &View, erased: Erased) -> Option<Erasure> {
-    let (member, end, (first, _)) = (&view.member, view.end(), erased.seqs());
+    let member = &view.member;
+    let end = view.end();
+    let (first, _) = erased.seqs();
     // The row may have forgotten older stays.
     let may_have = member.was_present(first) || member.may_see(first) || member.earlier.len() >= EARLIER_STAYS;
     Some(match erased {

@@ -47,7 +47,8 @@ pub fn link_preview(
     {
         picture = None;
     }
-    let (shares_history, member_count) = (row.shares_history(), row.member_count);
+    let shares_history = row.shares_history();
+    let member_count = row.member_count;
     let mut preview = LinkPreview::default();
     (preview.title, preview.member_count, preview.shares_history) = (row.title, member_count, shares_history);
     (preview.is_member, preview.approval) = (is_member, approval);

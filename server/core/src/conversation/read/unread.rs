@@ -51,9 +51,11 @@ fn erased(
     member: &MemberRow,
     last: Seq,
 ) -> Result<u64, ReadError> {
-    let (unread, ranges) = (member.read.next(), visible(member, last));
+    let unread = member.read.next();
+    let ranges = visible(member, last);
     let [from, to] = [ErasedRow::first(unread), last.next()].map(|seq| keys::erased(partition, id, seq));
-    let (mut erased, mut rows) = (0, 0);
+    let mut erased = 0;
+    let mut rows = 0;
     all::<ErasedRow>(store, (from, to), &mut |key, row| {
         let first = keys::seq_of(key).unwrap_or_default();
         erased += ranges.iter().map(|(from, to)| row.count(first, (unread.max(*from), *to))).sum::<u64>();

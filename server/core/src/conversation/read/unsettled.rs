@@ -39,7 +39,8 @@ pub fn unsettled(
         rows.push((keys::conversation_of(key), row.last_message_id));
         rows.len() < limit
     })?;
-    let (mut page, is_full) = (UnsettledPage::default(), rows.len() == limit);
+    let mut page = UnsettledPage::default();
+    let is_full = rows.len() == limit;
     for (id, last) in rows {
         let id = id.ok_or(ReadError::Inconsistent("a conversation's key is too short"))?;
         page.found.extend(behind(store, (partition, id), last, settled)?);
@@ -73,7 +74,8 @@ fn behind(
 ) -> Result<Option<Unsettled>, ReadError> {
     let services = settled.iter().filter(|(_, up_to)| last > *up_to);
     let Some(oldest) = services.clone().map(|(_, up_to)| *up_to).min() else { return Ok(None) };
-    let (since, services) = (MessageId(oldest.0.saturating_add(1)), services.map(|(service, _)| *service).collect());
+    let since = MessageId(oldest.0.saturating_add(1));
+    let services = services.map(|(service, _)| *service).collect();
     let first = seq_at(store, partition, conversation, Anchor::MessageId, since.0)?;
     Ok(Some(Unsettled { conversation, after: Seq(first.0.saturating_sub(1)), since, services }))
 }

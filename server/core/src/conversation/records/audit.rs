@@ -122,7 +122,9 @@ pub fn search(
         let row: Option<Stored> = if is_wanted { decode(store.get(&key(partition, kind, number))?)? } else { None };
         Ok(row.filter(|row| row.latest_ms >= filter.since_ms))
     };
-    let (mut page, mut cursor, mut fronts) = (Page::default(), from.unwrap_or([u64::MAX; 3]), Vec::new());
+    let mut page = Page::default();
+    let mut cursor = from.unwrap_or([u64::MAX; 3]);
+    let mut fronts = Vec::new();
     for kind in AuditKind::ALL {
         let head: Head = decode(store.get(&key(partition, kind, 0))?)?.unwrap_or_default();
         page.removed[kind as usize] = head.removed;

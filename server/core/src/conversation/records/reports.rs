@@ -126,7 +126,8 @@ impl<S: StateRead> Records<'_, '_, S> {
 
     /// Returns the last edits of these messages, because the reporter sees their texts.
     fn last_edits(&self, id: ConversationId, reporter: &MemberRow, seqs: &[Seq]) -> Result<Vec<Vec<u8>>, ReadError> {
-        let (mut edits, mut room) = (Vec::new(), REPORTED_BYTES);
+        let mut edits = Vec::new();
+        let mut room = REPORTED_BYTES;
         for seq in seqs {
             let Some(last) = self.tx.last_edit(id, *seq)? else { continue };
             if seqs.contains(&last) || !(reporter.was_present(last) || reporter.may_see(last)) {

@@ -175,7 +175,8 @@ impl<S: StateRead> Records<'_, '_, S> {
         slots.expire(now_ms);
         let new_row = match change {
             VaultChange::Put { id, is_lasting, renews, archive, parts, sealed } => {
-                let (stage, archive) = (VaultStage::Open, Parts { archive, parts });
+                let stage = VaultStage::Open;
+                let archive = Parts { archive, parts };
                 let ends_ms = if is_lasting { NEVER_MS } else { now_ms + limits::LINK_MS };
                 let vault = Stored { id, stage, taker: None, written_ms: now_ms, ends_ms, archive };
                 let row = (keys::sealed_vault(partition, account, is_lasting), sealed);

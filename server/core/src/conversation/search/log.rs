@@ -108,7 +108,9 @@ impl Log {
         (self.last_chunk, self.chunk) = (last.0 - first.0 + 1, (self.chunk * 2).min(LONGEST_CHUNK));
 
         let edits = self.edits(store, first, last)?;
-        let (mut candidates, mut bound, mut has_unindexed) = (Vec::new(), self.bound, false);
+        let mut candidates = Vec::new();
+        let mut bound = self.bound;
+        let mut has_unindexed = false;
         self.visit(store, first, last.next(), &mut |event| {
             bound = bound.min(event.position);
             work.scan += sieve.cost(event);
@@ -151,9 +153,12 @@ impl Log {
         let Some(&(first, _)) = self.unread.first() else { return Ok(0) };
         let Some(&(_, last)) = self.unread.last() else { return Ok(0) };
         self.is_placed = true;
-        let (mut low, mut high, mut cost) = (first.0, last.0 + 1, 0);
+        let mut low = first.0;
+        let mut high = last.0 + 1;
+        let mut cost = 0;
         while high - low > self.chunk {
-            let (middle, mut is_before) = (low + (high - low) / 2, false);
+            let middle = low + (high - low) / 2;
+            let mut is_before = false;
             self.visit(store, Seq(middle), Seq(middle + 1), &mut |event| {
                 is_before = event.position < self.bound;
                 false
@@ -171,7 +176,8 @@ impl Log {
     /// Returns the last edit of each message in `first..=last`, if the account may see that edit.
     fn edits(&self, store: &impl StateRead, first: Seq, last: Seq) -> Result<BTreeMap<Seq, Seq>, ReadError> {
         let [from, to] = [first, last.next()].map(|seq| keys::edited(self.partition, self.id, seq));
-        let (mut edits, mut result) = (BTreeMap::new(), Ok(()));
+        let mut edits = BTreeMap::new();
+        let mut result = Ok(());
         store.scan(&from, &to, false, &mut |key, value| {
             result = EditedRow::decode(value).map(|EditedRow { last }| {
                 if self.member.may_see(last) {
@@ -186,7 +192,8 @@ impl Log {
     /// Reads the events of the first apply version from `first` on. Returns the cost.
     fn read_unindexed(&mut self, store: &impl StateRead, first: Seq) -> Result<u64, ReadError> {
         let end = self.unindexed.from.replace(first).unwrap_or(Seq(u64::MAX));
-        let (mut changes, mut cost) = (std::mem::take(&mut self.unindexed.changes), SEEK);
+        let mut changes = std::mem::take(&mut self.unindexed.changes);
+        let mut cost = SEEK;
         self.visit(store, first, end, &mut |event| {
             cost += 1;
             if event.kind == EventKind::Deletion {

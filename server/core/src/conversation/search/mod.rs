@@ -79,7 +79,8 @@ pub fn search(
 ) -> Result<SearchPage, ReadError> {
     let start = (request.before_ms, request.before_id);
     let mut sieve = Sieve::new(searcher, request);
-    let (mut logs, mut work) = (Vec::new(), Work::default());
+    let mut logs = Vec::new();
+    let mut work = Work::default();
     if !sieve.finds_nothing() {
         for id in conversations(store, searcher, request)? {
             logs.extend(Log::open(store, searcher, id, request, budget.chunk)?);
@@ -123,7 +124,10 @@ fn conversations(
 /// Returns the final hits that fit into a response. `frontier` is `None` if all logs are read.
 fn page(sieve: Sieve<'_>, frontier: Option<Position>, logs: &[Log]) -> SearchPage {
     let limit = sieve.limit();
-    let (mut hits, mut bytes, mut last, mut next) = (Vec::new(), 0, None, frontier);
+    let mut hits = Vec::new();
+    let mut bytes = 0;
+    let mut last = None;
+    let mut next = frontier;
     for (position, hit) in sieve.into_hits().take_while(|(position, _)| Some(*position) >= frontier) {
         bytes += hit.event.len() + HIT_BYTES;
         if bytes > PAGE_BYTES && last.is_some() {

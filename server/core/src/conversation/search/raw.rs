@@ -50,15 +50,23 @@ impl<'a> RawEvent<'a> {
 
     fn read(encoded: &'a [u8], is_first_version: bool) -> Option<Self> {
         let mut fields = Fields(encoded);
-        let (seq, id, time_ms) = (Seq(fields.number()?), MessageId(fields.number()?), fields.number()?);
-        let (kind, author) = (EventKind(fields.number()?.try_into().ok()?), AccountId(fields.number()?));
-        let (_device, _writer, _post_no) = (fields.number()?, fields.take(size_of::<WriterId>())?, fields.number()?);
-        let (refers_to, content_type) = (Seq(fields.number()?), ContentType(fields.number()?.try_into().ok()?));
-        let (_crypto_epoch, mentions) = (fields.number()?, fields.number()?);
+        let seq = Seq(fields.number()?);
+        let id = MessageId(fields.number()?);
+        let time_ms = fields.number()?;
+        let kind = EventKind(fields.number()?.try_into().ok()?);
+        let author = AccountId(fields.number()?);
+        let _device = fields.number()?;
+        let _writer = fields.take(size_of::<WriterId>())?;
+        let _post_no = fields.number()?;
+        let refers_to = Seq(fields.number()?);
+        let content_type = ContentType(fields.number()?.try_into().ok()?);
+        let _crypto_epoch = fields.number()?;
+        let mentions = fields.number()?;
         for _ in 0..mentions {
             fields.bytes()?;
         }
-        let (position, body) = ((time_ms, id), fields.bytes()?);
+        let position = (time_ms, id);
+        let body = fields.bytes()?;
         Some(Self { seq, position, kind, author, refers_to, content_type, body, encoded, is_first_version })
     }
 }

@@ -98,7 +98,8 @@ impl<'a> Sieve<'a> {
         message: Event,
         edit: Option<Event>,
     ) -> Result<(), ReadError> {
-        let (position, author) = ((message.time_ms, message.message_id), message.author);
+        let position = (message.time_ms, message.message_id);
+        let author = message.author;
         if message.expires_ms().is_some_and(|at_ms| at_ms <= self.searcher.now_ms) {
             return Ok(());
         }

@@ -105,7 +105,8 @@ pub(crate) struct Cache<K: CacheKey> {
 
 impl<K: CacheKey> Default for Cache<K> {
     fn default() -> Self {
-        let (young, old) = (BTreeMap::new(), BTreeMap::new());
+        let young = BTreeMap::new();
+        let old = BTreeMap::new();
         Self { young, old, dirty: Vec::new(), used_once: Vec::new(), capacity: K::CAPACITY }
     }
 }
@@ -236,7 +237,8 @@ mod tests {
 
     #[test]
     fn the_writers_of_an_import_are_written_but_not_kept() {
-        let (store, mut batch) = (MemoryStore::new(), WriteBatch::default());
+        let store = MemoryStore::new();
+        let mut batch = WriteBatch::default();
         let mut cache: Cache<(ConversationId, WriterId)> = Cache::default();
         let key = |device| (ConversationId([1; 16]), WriterId([device; 16]));
         let row = |device: u8| WriterRow { device: DeviceId(device.into()), last: PostNo(1), open: Vec::new() };

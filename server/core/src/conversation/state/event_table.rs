@@ -112,7 +112,8 @@ impl<'a, S: StateRead> EventTable<'a, S> {
         if count == 0 {
             return Ok(Vec::new());
         }
-        let (partition, mut found) = (self.partition, Vec::new());
+        let partition = self.partition;
+        let mut found = Vec::new();
         let key = |number| keys::event_pointer(partition, self.backend, number);
         let range = (key(number + 1), key(number + count + 1));
         read::all(self.store, range, &mut |_, EventPointerRow { id, conversation, seq }| {

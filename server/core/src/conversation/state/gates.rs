@@ -30,7 +30,8 @@ enum Subjects {
 
 impl Subjects {
     fn read(store: &impl StateRead, partition: PartitionId) -> Self {
-        let ((from, to), mut all) = (keys::gates(partition), BTreeSet::new());
+        let (from, to) = keys::gates(partition);
+        let mut all = BTreeSet::new();
         let scanned = store.scan(&from, &to, false, &mut |key, _| {
             all.extend(keys::subject_of_gate(key));
             all.len() <= SUBJECTS
@@ -120,7 +121,9 @@ mod tests {
 
     #[test]
     fn gates_beyond_the_limit_of_subjects_are_found_too() {
-        let (store, mut gates, last) = (MemoryStore::new(), Gates::default(), SUBJECTS as u64 + 1);
+        let store = MemoryStore::new();
+        let mut gates = Gates::default();
+        let last = SUBJECTS as u64 + 1;
         assert_eq!(gates.get(&store, PARTITION, (1, last)), Ok(None));
         for number in 0..=last {
             gates.put((1, number), GateRow { number, shut: true });

@@ -65,8 +65,10 @@ fn request() -> impl Strategy<Value = (Vec<(Field, bool)>, BTreeMap<u64, Role>)>
 proptest! {
     #[test]
     fn a_put_changes_all_or_nothing_and_its_repeat_appends_nothing(requests in prop::collection::vec(request(), 1..12)) {
-        let (mut world, id) = (World::raised(), conversation_of(bot().account, "ride"));
-        let (mut values, mut roles) = (BTreeMap::new(), BTreeMap::from([(99, Role::Owner)]));
+        let mut world = World::raised();
+        let id = conversation_of(bot().account, "ride");
+        let mut values = BTreeMap::new();
+        let mut roles = BTreeMap::from([(99, Role::Owner)]);
         for (mut settings, members) in requests {
             settings.dedup_by_key(|(field, _)| field.id);
             let is_valid = settings.iter().all(|(_, valid)| *valid) && members.values().all(|role| *role != Role::Owner);
@@ -121,7 +123,8 @@ fn a_full_group_takes_no_part_of_a_put_but_allows_a_swap() {
 
 #[test]
 fn a_later_member_sees_the_history_only_while_it_is_shared() {
-    let (on, off) = (Setting::History.to(&true), Setting::History.to_default());
+    let on = Setting::History.to(&true);
+    let off = Setting::History.to_default();
     for (first, then, sees) in [(None, None, false), (Some(on.clone()), None, true), (Some(on), Some(off), false)] {
         let mut world = World::raised();
         let id = found(&world.run(put("ride", first.as_slice(), &[(alice(), Role::Member)])));
@@ -133,7 +136,8 @@ fn a_later_member_sees_the_history_only_while_it_is_shared() {
 
 #[test]
 fn members_only_post_and_no_user_removes_the_back_end() {
-    let (mut world, forbidden) = (World::raised(), failed(ErrorCode::Forbidden));
+    let mut world = World::raised();
+    let forbidden = failed(ErrorCode::Forbidden);
     let id = found(&world.run(ride("ride")));
     let link = JoinLink { secret: [1; 16], until_ms: 0, max_uses: 0, used: 0, approval: false };
     for field in [Setting::Title.to_text("mine"), Setting::Data.to_text("1"), Setting::Link.to(&link)] {
@@ -217,7 +221,8 @@ fn costs_do_not_grow_with_the_conversations_of_the_back_end() {
     let rows = [20, 2_000].map(|count| {
         let mut world = World::raised();
         world.entry(&(0..count).map(|number| ride(&number.to_string())).collect::<Vec<_>>());
-        let (store, id) = (CountingStore::new(world.store), conversation_of(bot().account, "new"));
+        let store = CountingStore::new(world.store);
+        let id = conversation_of(bot().account, "new");
         let post = post_command(id, bot(), writer_of(bot()), &message(1, "hi"));
         let commands = [ride("new"), put("new", &[Setting::Title.to_text("a")], &[(bob(), Role::None)]), post]
             .map(|command| Envelope { origin: Origin::NONE, command: command.encode().into() });
@@ -240,7 +245,9 @@ fn pages_of_messages_count_the_bytes_of_edits_and_leave_none_out() {
         let edit = Post { body: "x".repeat(limits::BODY).into(), ..about(no, EventKind::Edit, seq.0) };
         posted(world.post(id, alice(), &edit));
     }
-    let (mut all, mut next, head) = (Vec::new(), Some(Seq(0)), world.conversation(id).head);
+    let mut all = Vec::new();
+    let mut next = Some(Seq(0));
+    let head = world.conversation(id).head;
     while let Some(after) = next {
         let page = read::app::messages(&world.store, (PARTITION, id), (after, head), 1_000, world.now_ms).unwrap();
         assert!(page.found.len() <= 64 && page.found.iter().all(|one| one.message.body.len() == limits::BODY));

@@ -20,7 +20,8 @@ fn drain(world: &mut World, queue: &mut AuditQueue, keep: u64) {
 }
 
 fn all(world: &World, filter: &Filter) -> Vec<AuditRecord> {
-    let (mut found, mut from) = (Vec::new(), None);
+    let mut found = Vec::new();
+    let mut from = None;
     loop {
         let page = search(&world.store, PARTITION, filter, from, 3).unwrap();
         found.extend(page.records.into_iter().map(|(_, record)| record));
@@ -37,9 +38,12 @@ proptest! {
         steps in prop::collection::vec((0..3usize, 0..3usize, 0..7u8), 0..80),
         since_ms in 0..60u64,
     ) {
-        let (mut world, mut queues, mut wanted) = (World::raised(), [0, 1, 2].map(AuditQueue::new), Vec::new());
+        let mut world = World::raised();
+        let mut queues = [0, 1, 2].map(AuditQueue::new);
+        let mut wanted = Vec::new();
         for (time_ms, (node, kind, step)) in (3..).zip(steps) {
-            let (queue, kind) = (&mut queues[node], AuditKind::ALL[kind]);
+            let queue = &mut queues[node];
+            let kind = AuditKind::ALL[kind];
             match (step, queue.batch(kind)) {
                 (0, _) => {
                     let earlier = std::mem::replace(queue, AuditQueue::new(time_ms));
@@ -68,7 +72,9 @@ proptest! {
 
 #[test]
 fn a_flood_is_counted_and_displaces_no_record_of_an_operator() {
-    let (mut world, mut queue, room) = (World::raised(), AuditQueue::new(1), queued(AuditKind::FailedLogIn) as u64);
+    let mut world = World::raised();
+    let mut queue = AuditQueue::new(1);
+    let room = queued(AuditKind::FailedLogIn) as u64;
     queue.push(AuditKind::Operator, record(1));
     for _ in 0..room + 700 {
         queue.push(AuditKind::FailedLogIn, record(2));

@@ -148,7 +148,8 @@ fn a_machine_reloaded_midway_reaches_the_same_state() {
 #[test]
 fn entries_at_or_below_the_applied_index_are_skipped() {
     let mut world = eventful(World::raised());
-    let (rows, hash) = (world.store.rows(), world.machine.state_hash());
+    let rows = world.store.rows();
+    let hash = world.machine.state_hash();
     let mut effects = Vec::new();
     for (index, data) in (1..).zip(&world.log) {
         world.machine.apply(&world.store, index, data, &mut effects).unwrap();

@@ -92,7 +92,8 @@ fn a_commit_needs_the_epoch_the_roster_and_a_fresh_claim() {
 #[test]
 fn only_present_members_commit_and_read_the_roster() {
     let mut world = World::with_leaves();
-    let (id, plain) = (world.encrypted_group(), world.direct(alice(), bob()));
+    let id = world.encrypted_group();
+    let plain = world.direct(alice(), bob());
     world.change(alice(), id, &[(bob(), Role::None)]);
     world.run(asking(change_command(alice(), id, &[(carol(), Role::Member)]), carol()));
     for (actor, code) in [(bob(), ErrorCode::Forbidden), (carol(), ErrorCode::Forbidden), (dave(), ErrorCode::NotFound)]
@@ -115,7 +116,8 @@ fn a_large_commit_is_fetched_in_parts_with_only_what_the_device_needs() {
     let bytes = |count: u32| (0..count).map(|at| (at % 251) as u8).collect::<Bytes>();
     (commit.record.info.commit, commit.record.welcome) = (bytes(90_000), bytes(409_000));
     assert_eq!(world.send_commit(alice(), &commit), DONE);
-    let (mut bare, record) = (commit.record.info.clone(), commit.record);
+    let mut bare = commit.record.info.clone();
+    let record = commit.record;
     bare.commit = Bytes::new();
     assert_eq!(CommitInfo::decode_body(world.events(id).pop().unwrap().body), Ok(bare.clone()));
     assert!(world.record(id, bob(), 0) == Some((2, CommitRecord::new(bare, record.welcome))));
@@ -199,10 +201,12 @@ fn records_outlast_purges_and_their_author_and_go_after_every_leaf() {
     );
 
     world.now_ms = due_ms;
-    let (events, due) = (world.events(id), read::expired(&world.store, PARTITION, due_ms, 9).unwrap());
+    let events = world.events(id);
+    let due = read::expired(&world.store, PARTITION, due_ms, 9).unwrap();
     assert_eq!(world.run(ConversationCommand::Expire { due }), DONE);
     assert_eq!((world.events(id), world.welcome(id, alice())), (events, Ok((0, 0, 4))));
-    let (from, to) = (keys::commit(PARTITION, id, Seq(0)), keys::journal(PARTITION, id, MessageId(0)));
+    let from = keys::commit(PARTITION, id, Seq(0));
+    let to = keys::journal(PARTITION, id, MessageId(0));
     world.store.scan(&from, &to, false, &mut |key, _| panic!("a row is left: {key:?}")).unwrap();
     assert_eq!(world.commit(id, alice(), &[]), DONE, "the epoch is still known");
 }

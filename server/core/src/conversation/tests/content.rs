@@ -54,7 +54,9 @@ fn rove_6_11_10_a_report_has_the_last_edit_that_its_reporter_may_see() {
     let edit = Post { content_type: ContentType(99), body: "insult".into(), ..about(2, EventKind::Edit, seq.0) };
     let edit = posted(world.post(id, alice(), &edit)).seq;
     let mut reported = |actor, seqs: &[Seq]| -> Vec<String> {
-        let (account, seqs, reason) = (alice().account, seqs.to_vec(), ReportReason::Harassment);
+        let account = alice().account;
+        let seqs = seqs.to_vec();
+        let reason = ReportReason::Harassment;
         world.run(ConversationCommand::Report {
             actor,
             conversation: id,

@@ -62,13 +62,15 @@ impl World {
 
     /// Returns a commit for the present epoch and roster.
     pub(super) fn next_commit(&self, id: ConversationId, welcomed: &[Actor]) -> Commit {
-        let (roster, welcomed) = (self.roster(id).0, welcomed.iter().map(|actor| DeviceRef::new(actor.device)));
+        let roster = self.roster(id).0;
+        let welcomed = welcomed.iter().map(|actor| DeviceRef::new(actor.device));
         let info = CommitInfo::new(roster.epoch, [1; 16], false, welcomed.collect(), "commit".into());
         Commit::new(id, roster.roster, self.now_ms, CommitRecord::new(info, "welcome".into()))
     }
 
     pub(super) fn send_commit(&mut self, actor: Actor, commit: &Commit) -> ConversationOutcome {
-        let (conversation, commit) = (commit.conversation, commit.encode_body().into());
+        let conversation = commit.conversation;
+        let commit = commit.encode_body().into();
         self.run(ConversationCommand::Commit { actor, conversation, commit })
     }
 
@@ -97,7 +99,8 @@ fn texts_need_the_content_type_and_the_epoch_but_deletions_do_not() {
     for kind in [EventKind::Message, EventKind::Edit, EventKind::Reaction] {
         let good = |no| Post { kind, refers_to: seq, ..world.sealed(id, no) };
         let plain = Post { content_type: ContentType::Text, ..good(no + 1) };
-        let (late, good) = (Post { crypto_epoch: 1, ..good(no + 2) }, good(no + 3));
+        let late = Post { crypto_epoch: 1, ..good(no + 2) };
+        let good = good(no + 3);
         for post in [&plain, &late, &plain] {
             let outcome = world.post(id, alice(), post);
             let is_final = |code, consumed| code == ErrorCode::WrongEpoch && consumed;
@@ -113,7 +116,8 @@ fn texts_need_the_content_type_and_the_epoch_but_deletions_do_not() {
 #[test]
 fn only_a_sealed_post_may_be_larger_and_no_post_is_a_notice() {
     let mut world = World::with_leaves();
-    let (id, plain) = (world.encrypted_group(), world.direct(alice(), bob()));
+    let id = world.encrypted_group();
+    let plain = world.direct(alice(), bob());
     world.commit(id, alice(), &[]);
     let sized = |no, size| Post { body: Bytes::from(vec![0; size]), ..world.sealed(id, no) };
     let [largest, larger, odd] = [sized(1, limits::SEALED_BODY), sized(2, limits::SEALED_BODY + 1), sized(2, 9)];
@@ -201,23 +205,27 @@ fn a_post_reads_no_row_for_each_member() {
         ];
         let commands = commands.map(|command| Envelope { origin: Origin::NONE, command: command.encode().into() });
         let entry = Batch { time_ms: world.now_ms, commands: commands.into() }.encode();
-        let (store, mut effects): (CountingStore<&MemoryStore>, _) = (CountingStore::new(&world.store), Vec::new());
+        let store: CountingStore<&MemoryStore> = CountingStore::new(&world.store);
+        let mut effects = Vec::new();
         machine.apply(&store, machine.applied() + 1, &entry, &mut effects).unwrap();
         assert_eq!(effects.len(), 1, "the event");
         store.rows()
     };
-    let (first, second) = (reads(1), reads(2));
+    let first = reads(1);
+    let second = reads(2);
     assert!(first > 100 && second < 5, "{first}, then {second}");
 }
 
 #[test]
 fn an_account_without_a_leaf_enters_in_no_way() {
-    let (mut world, no_keys) = (World::with_leaves(), failed(ErrorCode::NoKeys));
+    let mut world = World::with_leaves();
+    let no_keys = failed(ErrorCode::NoKeys);
     assert_eq!(world.run(encrypted(create([dave()]))), no_keys);
     assert_eq!(world.run(encrypted(asking(create([dave()]), dave()))), no_keys);
     let direct = world.direct(alice(), dave());
     assert_eq!([alice(), dave()].map(|actor| world.encrypt(direct, actor)), [no_keys.clone(), no_keys.clone()]);
-    let (conversation, secret) = (world.encrypted_group(), [7; 16]);
+    let conversation = world.encrypted_group();
+    let secret = [7; 16];
     let link = JoinLink { secret, until_ms: 0, max_uses: 0, used: 0, approval: false };
     world.set(alice(), conversation, &[Setting::Link.to(&link)]);
     let add = |actor| change_command(alice(), conversation, &[(actor, Role::Member)]);
@@ -237,10 +245,13 @@ fn an_account_without_a_leaf_enters_in_no_way() {
 
 #[test]
 fn a_full_group_takes_no_more_members() {
-    let (mut world, full, late) = (World::with_leaves(), failed(ErrorCode::TooManyMembers), person(101));
+    let mut world = World::with_leaves();
+    let full = failed(ErrorCode::TooManyMembers);
+    let late = person(101);
     (4..=101).for_each(|number| world.change_leaves(person(number), true));
     assert_eq!(world.run(encrypted(create((2..=101).map(person)))), full);
-    let (conversation, secret) = (found(&world.run(encrypted(create((2..=100).map(person))))), [7; 16]);
+    let conversation = found(&world.run(encrypted(create((2..=100).map(person)))));
+    let secret = [7; 16];
     let link = JoinLink { secret, until_ms: 0, max_uses: 0, used: 0, approval: false };
     world.set(alice(), conversation, &[Setting::Link.to(&link)]);
     let add = change_command(alice(), conversation, &[(late, Role::Member)]);
@@ -254,10 +265,12 @@ fn a_full_group_takes_no_more_members() {
 
 #[test]
 fn encryption_never_ends_and_excludes_a_shared_history() {
-    let (mut world, invalid) = (World::with_leaves(), failed(ErrorCode::InvalidArgument));
+    let mut world = World::with_leaves();
+    let invalid = failed(ErrorCode::InvalidArgument);
     let shared = ConversationCommand::WithHistory { command: Box::new(create([])) };
     assert_eq!(world.run(encrypted(shared)), invalid);
-    let (group, direct) = (world.encrypted_group(), world.direct(alice(), bob()));
+    let group = world.encrypted_group();
+    let direct = world.direct(alice(), bob());
     assert_eq!(world.encrypted_group(), group);
     assert_eq!([world.encrypt(direct, bob()), world.encrypt(direct, alice())], [DONE, DONE]);
     assert_eq!(world.events(direct).len(), 2, "a repeat has no event");

@@ -270,7 +270,8 @@ fn the_files_of_a_partition_are_listed_in_pages() {
     let direct = world.direct(alice(), bob());
     world.send(group, bob(), &with_files(1, &[255, 1, 2]));
     world.send(direct, bob(), &with_files(1, &[1, 255]));
-    let (mut paged, mut after) = (Vec::new(), None);
+    let mut paged = Vec::new();
+    let mut after = None;
     while let [page @ .., last] = &read::files(&world.store, PARTITION, after, 2).unwrap()[..] {
         assert!(page.len() < 2);
         paged.extend(page.iter().chain([last]).map(|one| (one.conversation, one.file)));

@@ -45,8 +45,11 @@ impl World {
 
     /// Lets alice report events of bob. Returns the number of the report.
     pub(super) fn report_bob(&mut self, conversation: ConversationId, seqs: &[u64]) -> MessageId {
-        let (actor, account, seqs) = (alice(), bob().account, seqs.iter().copied().map(Seq).collect());
-        let (reason, comment) = (ReportReason::Spam, String::new());
+        let actor = alice();
+        let account = bob().account;
+        let seqs = seqs.iter().copied().map(Seq).collect();
+        let reason = ReportReason::Spam;
+        let comment = String::new();
         assert_eq!(self.run(ConversationCommand::Report { actor, conversation, account, seqs, reason, comment }), DONE);
         read::reports(&self.store, PARTITION, rove_protocol::ids::MessageId(0), &|_| true, 9).unwrap().pop().unwrap().0
     }
@@ -192,8 +195,12 @@ fn rove_10_4_8_an_open_report_holds_files_but_not_for_members() {
 #[test]
 fn a_report_of_its_own_messages_does_not_free_the_quota_of_an_account() {
     let (mut world, conversation) = edited(None);
-    let (used, actor, account, seqs) = (world.used(bob()), bob(), alice().account, vec![Seq(2)]);
-    let (reason, comment) = (ReportReason::Spam, String::new());
+    let used = world.used(bob());
+    let actor = bob();
+    let account = alice().account;
+    let seqs = vec![Seq(2)];
+    let reason = ReportReason::Spam;
+    let comment = String::new();
     assert_eq!(world.run(ConversationCommand::Report { actor, conversation, account, seqs, reason, comment }), DONE);
     world.delete(conversation, bob(), 4, 2);
     assert_eq!((world.held(), world.used(bob())), (vec![1, 2], used));
@@ -209,7 +216,8 @@ fn a_report_of_its_own_messages_does_not_free_the_quota_of_an_account() {
 #[test]
 fn closing_a_report_twice_keeps_the_files_of_other_holders() {
     let (mut world, id) = edited(None);
-    let (first, second) = (world.report_bob(id, &[2]), world.report_bob(id, &[4]));
+    let first = world.report_bob(id, &[2]);
+    let second = world.report_bob(id, &[4]);
     assert!(world.close(first).is_empty() && world.close(first).is_empty());
     assert!(world.delete(id, bob(), 4, 2).is_empty());
     assert_eq!(world.close(second), [1, 2]);

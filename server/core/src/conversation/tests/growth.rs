@@ -66,7 +66,8 @@ fn larger_caches_save_reads_and_change_no_result() {
 
 /// Erases Alice in a group. Returns the rows that the search has read.
 fn rows_to_erase(world: &mut World, id: ConversationId) -> u64 {
-    let (mut rows, mut next) = (0, Some(Seq(1)));
+    let mut rows = 0;
+    let mut next = Some(Seq(1));
     while let Some(from) = next {
         let store = CountingStore::new(&world.store);
         let step = erasure_step(&store, PARTITION, id, alice().account, from).unwrap();
@@ -119,7 +120,8 @@ fn push_reads_a_busy_group_of_any_size_at_the_same_rate() {
         let posted = world.say(id, alice(), 1, "hello");
         let mut planner = Planner::new(MessageId(0), MessageId(1));
         planner.message(id, posted.seq, posted.message_id, 0);
-        let (due, store) = (planner.next(0).unwrap(), CountingStore::new(&world.store));
+        let due = planner.next(0).unwrap();
+        let store = CountingStore::new(&world.store);
         let news = News::read(&store, PARTITION, id, due.after).unwrap().unwrap();
         let mut next = Some(AccountId(0));
         while let Some(from) = next {
@@ -146,11 +148,16 @@ fn push_finds_a_new_message_without_a_scan() {
 
 #[test]
 fn only_messages_to_bots_and_unknown_accounts_cause_a_look_for_bots() {
-    let (mut world, mut known) = (World::raised(), KnownPeople::default());
-    let (human, bot, unknown) = (bob(), carol(), dave());
+    let mut world = World::raised();
+    let mut known = KnownPeople::default();
+    let human = bob();
+    let bot = carol();
+    let unknown = dave();
     for (actor, hash) in [(human, ""), (bot, AccountRow::BOT)] {
         let (handle, handle_key, name, created_ms) = Default::default();
-        let (id, password_hash, state) = (actor.account, hash.to_owned(), AccountState::Active);
+        let id = actor.account;
+        let password_hash = hash.to_owned();
+        let state = AccountState::Active;
         known.learn(&AccountRow { id, handle, handle_key, name, password_hash, state, created_ms });
     }
     let group = world.group(alice(), &[human, bot, unknown].map(|actor| (actor, Role::Member)));
@@ -186,7 +193,8 @@ fn a_new_leader_reads_only_the_conversations_with_unsettled_events() {
                 recent.event(*conversation, *message_id);
             }
         }
-        let (few, all) = (CountingStore::new(&world.store), CountingStore::new(&world.store));
+        let few = CountingStore::new(&world.store);
+        let all = CountingStore::new(&world.store);
         let found = read::unsettled_among(&few, PARTITION, &[(1, newest)], &recent.since(newest).unwrap()).unwrap();
         assert_eq!(found, read::unsettled(&all, PARTITION, &[(1, newest)], None, usize::MAX).unwrap().found);
         assert_eq!(found.len(), 2);

@@ -54,7 +54,8 @@ fn import(world: &mut World, import: Import) -> Imported {
 
 #[test]
 fn imported_events_have_old_times_and_present_message_ids() {
-    let (mut world, id) = (World::raised(), channel([]).conversation());
+    let mut world = World::raised();
+    let id = channel([]).conversation();
     world.entry(&[command(channel([1, 3].map(old))), post_command(id, bob(), writer_of(bob()), &message(1, "new"))]);
     let events = world.events(id);
     assert_eq!(events.iter().map(|event| event.time_ms).collect::<Vec<_>>(), [500, 1_000, 3_000, world.now_ms]);
@@ -65,7 +66,8 @@ fn imported_events_have_old_times_and_present_message_ids() {
 
 #[test]
 fn a_repeat_adds_only_new_posts_and_undoes_no_change_of_the_members() {
-    let (mut world, id) = (World::raised(), channel([]).conversation());
+    let mut world = World::raised();
+    let id = channel([]).conversation();
     import(&mut world, channel([1].map(old)));
     let both = channel([1, 2].map(old));
     assert_eq!(import(&mut world, both.clone()), Imported { messages: 1, repeated: 1, ..Imported::default() });
@@ -81,7 +83,8 @@ fn a_repeat_adds_only_new_posts_and_undoes_no_change_of_the_members() {
 
 #[test]
 fn history_is_not_unread_and_not_pushed_but_new_messages_stay_so() {
-    let (mut world, id) = (World::raised(), channel([]).conversation());
+    let mut world = World::raised();
+    let id = channel([]).conversation();
     let of_bob = |world: &World| {
         let news = News::read(&world.store, PARTITION, id, Seq(0)).unwrap().unwrap();
         let looked = news.look(&world.store, (PARTITION, id), Members::After(AccountId(0)), 0, &Offline).unwrap();
@@ -139,7 +142,8 @@ fn a_full_command_for_the_largest_group_fits_into_the_log() {
 
 #[test]
 fn a_post_that_a_right_has_stopped_is_imported_by_a_later_run() {
-    let (mut world, id) = (World::raised(), channel([]).conversation());
+    let mut world = World::raised();
+    let id = channel([]).conversation();
     import(&mut world, channel([]));
     for (role, messages) in [(Role::Admin, 0), (Role::Member, 1)] {
         world.set(alice(), id, &[Setting::MayPost.to(&role)]);
@@ -174,7 +178,8 @@ fn split_commands_keep_their_steps_and_fit_into_the_log() {
 
 #[test]
 fn a_command_with_files_is_applied_only_if_the_voters_have_them() {
-    let (mut world, id) = (World::raised(), channel([]).conversation());
+    let mut world = World::raised();
+    let id = channel([]).conversation();
     let file = FileRef { sha256: FileHash([7; 32]), size: 99 };
     let steps = vec![Step::Files { post: old(1), files: vec![file], body: b"body".to_vec() }, Step::Post(old(2))];
     let plain = command(Import { steps, ..channel([]) });

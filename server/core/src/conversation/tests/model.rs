@@ -243,7 +243,8 @@ impl Talk {
         if old == role {
             return None;
         }
-        let (own, high) = (*own, old.max(role) >= Role::Admin);
+        let own = *own;
+        let high = old.max(role) >= Role::Admin;
         let lowers_own_role = who == subject && role < old;
         if !lowers_own_role && (own < Role::Admin || (high && own != Role::Owner)) {
             return Some(ErrorCode::Forbidden);
@@ -336,7 +337,8 @@ impl Play {
     fn act(&mut self, act: &Act) {
         match *act {
             Act::Post { who, device: which, writer, group, offset, kind, refers, text, mention } => {
-                let (index, actor) = (usize::from(group), device(who, which));
+                let index = usize::from(group);
+                let actor = device(who, which);
                 let writer = WriterId([writer; 16]);
                 let next = self.talks[index].writers.get(&writer).map_or(1, |(_, all)| all.len() as i64 + 1);
                 let no = (next + offset).max(1) as u64;

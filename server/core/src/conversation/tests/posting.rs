@@ -144,7 +144,8 @@ fn a_writer_belongs_to_the_device_that_used_it_first() {
 #[test]
 fn post_numbers_are_separate_per_writer_and_conversation() {
     let mut world = World::new();
-    let (one, two) = (world.direct(alice(), bob()), world.direct(alice(), carol()));
+    let one = world.direct(alice(), bob());
+    let two = world.direct(alice(), carol());
     world.say(one, alice(), 1, "a");
     world.say(two, alice(), 1, "b");
     let fresh = WriterId([0xee; 16]);
@@ -330,7 +331,8 @@ fn rove_6_8_1_kind_target_and_author_decide_what_a_post_may_refer_to() {
     let edit = posted(world.post(id, bob(), &about(3, EDIT, message))).seq.0;
     let other = world.say(id, bob(), 4, "deleted").seq.0;
     let deletion = posted(world.post(id, bob(), &about(5, DELETION, other))).seq.0;
-    let (bad, shut) = (Some(ErrorCode::InvalidArgument), Some(ErrorCode::Forbidden));
+    let bad = Some(ErrorCode::InvalidArgument);
+    let shut = Some(ErrorCode::Forbidden);
     // Kind, target, and the result if the author of the target, another member or an admin posts
     // it.
     let table = [
@@ -445,7 +447,8 @@ fn a_malformed_post_is_answered_and_uses_up_no_number() {
 #[test]
 fn time_never_goes_back_and_message_ids_rise_across_conversations() {
     let mut world = World::new();
-    let (one, two) = (world.direct(alice(), bob()), world.direct(alice(), carol()));
+    let one = world.direct(alice(), bob());
+    let two = world.direct(alice(), carol());
     let mut last = MessageId(0);
     let mut last_time = 0;
     for (no, now) in (1..).zip([5_000, 5_000, 4_000, 0, 6_000, u64::MAX, 7_000]) {

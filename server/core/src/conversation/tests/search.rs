@@ -32,13 +32,15 @@ fn shards() -> ShardMap {
 
 /// Runs a search to its end, and returns the responses.
 fn pages(world: &World, account: AccountId, mut request: Search, budget: Budget) -> Vec<SearchPage> {
-    let (shards, mut pages) = (shards(), Vec::new());
+    let shards = shards();
+    let mut pages = Vec::new();
     loop {
         let searcher = Searcher { account, shards: &shards, now_ms: world.now_ms };
         let page = search(&world.store, searcher, &request, budget).unwrap();
         assert!(page.hits.len() <= request.limit as usize && page.encode_body().len() <= limits::FRAME - 64);
         assert!(page.searched <= page.total);
-        let (next, done) = ((page.before_ms, page.before_id), page.done);
+        let next = (page.before_ms, page.before_id);
+        let done = page.done;
         pages.push(page);
         if done {
             return pages;
@@ -88,7 +90,9 @@ struct Story {
 
 impl Story {
     fn new(seed: u64) -> Self {
-        let (mut world, mut members, mut directs) = (World::new(), BTreeMap::new(), BTreeMap::new());
+        let mut world = World::new();
+        let mut members = BTreeMap::new();
+        let mut directs = BTreeMap::new();
         for owner in 1..=3 {
             members.insert(world.group(person(owner), &[]), BTreeSet::from([owner]));
             let id = world.direct(person(owner), person(PEOPLE));
@@ -175,7 +179,8 @@ impl Story {
 
     fn step(&mut self) {
         self.world.now_ms += self.below(3) * 100;
-        let (id, who) = (self.conversation(), 1 + self.below(PEOPLE));
+        let id = self.conversation();
+        let who = 1 + self.below(PEOPLE);
         match self.below(20) {
             0..=2 => self.change(EventKind::Edit),
             3 => self.change(EventKind::Deletion),
@@ -227,7 +232,8 @@ impl Story {
     /// Returns the text that an account reads. An edit erases the text before it, unless either is
     /// an edit of the first apply version.
     fn text(said: &Said, who: u64) -> Option<&str> {
-        let (first, last) = (said.versions.first()?, said.versions.len() - 1);
+        let first = said.versions.first()?;
+        let last = said.versions.len() - 1;
         let mut kept = said.versions.iter().enumerate().filter(|(at, version)| *at == 0 || *at == last || !version.2);
         let (at, newest) = kept.rfind(|(_, version)| version.1.contains(&who))?;
         let is_replaced = at == 0 && last > 0 && said.versions[last].2;
@@ -237,7 +243,8 @@ impl Story {
     fn expected(&self, who: u64, request: &Search) -> Vec<Hit> {
         let mut all = Vec::new();
         for said in &self.said {
-            let (id, Some(text)) = (said.conversation, Self::text(said, who)) else { continue };
+            let id = said.conversation;
+            let Some(text) = Self::text(said, who) else { continue };
             let whole = format!("{text} {}", said.file.unwrap_or_default()).to_lowercase();
             let is_unwanted = if self.directs.contains_key(&id) {
                 self.blocks_peer(id, who) && request.conversation.is_none()
@@ -276,7 +283,8 @@ fn rove_12_1_1_a_search_returns_exactly_the_readable_matches() {
             story.step();
         }
         for _ in 0..24 {
-            let (who, request) = (1 + story.below(PEOPLE), story.request());
+            let who = 1 + story.below(PEOPLE);
+            let request = story.request();
             let events = [0, 300, 100_000][story.below(3) as usize];
             let budget = Budget { events, chunk: 1 << story.below(7), per_setup: story.below(2) };
             let expected = story.expected(who, &request);

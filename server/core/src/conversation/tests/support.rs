@@ -183,7 +183,8 @@ impl World {
 
     /// Returns the number of unread messages of an account that blocks nobody.
     pub(crate) fn unread(&self, id: ConversationId, actor: Actor) -> u64 {
-        let (row, member) = (self.conversation(id), self.member(id, actor).unwrap());
+        let row = self.conversation(id);
+        let member = self.member(id, actor).unwrap();
         read::unread(&self.store, (PARTITION, id), &row, (actor.account, &member), &[]).unwrap()
     }
 
@@ -246,7 +247,8 @@ pub(crate) fn refused_permanently(no: u64, code: ErrorCode) -> ConversationOutco
 }
 
 pub(crate) fn refusal(no: u64, code: ErrorCode, consumed: bool, expected: u64) -> ConversationOutcome {
-    let (post_no, expected) = (PostNo(no), PostNo(expected));
+    let post_no = PostNo(no);
+    let expected = PostNo(expected);
     ConversationOutcome::Refused(RefusedOutcome { post_no, code, consumed, expected })
 }
 

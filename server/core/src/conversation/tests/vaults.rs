@@ -49,7 +49,8 @@ fn has_part(world: &World, actor: Actor, archive: u64, index: u32) -> bool {
 }
 
 fn rows(world: &World) -> usize {
-    let ((from, to), mut rows) = (partition_range(PARTITION), 0);
+    let (from, to) = partition_range(PARTITION);
+    let mut rows = 0;
     let mut count = |_: &[u8], _: &[u8]| {
         rows += 1;
         true

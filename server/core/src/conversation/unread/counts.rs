@@ -119,7 +119,8 @@ impl<S: StateRead> Unread<'_, '_, S> {
     /// are not in the index of erased messages. The result is exact up to [`SEARCHED_EVENTS`]
     /// visible events, and never too low.
     fn count_unread(&mut self, id: ConversationId, account: AccountId, after: Seq, to: Seq) -> Result<u64, ReadError> {
-        let (mut unread, mut budget) = (0, SEARCHED_EVENTS);
+        let mut unread = 0;
+        let mut budget = SEARCHED_EVENTS;
         let last_erased = self.tx.conversation(id)?.last_erased();
         for (first, last) in read::visible(self.tx.member_mut(id, account)?, to) {
             let first = first.max(after.next());

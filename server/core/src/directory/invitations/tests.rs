@@ -53,7 +53,8 @@ fn tokens_and_claims_expire() {
 fn of_two_claims_at_once_one_is_repeated_and_gets_another_number() {
     let map = cluster(1);
     let list = two_invitations(&map, None);
-    let ((_, first), (_, second)) = (claimed(&list, 1, 20, &map), claimed(&list, 2, 21, &map));
+    let (_, first) = claimed(&list, 1, 20, &map);
+    let (_, second) = claimed(&list, 2, 21, &map);
     assert!(first.may_follow(&list) && !second.may_follow(&first));
     assert_eq!(claimed(&first, 2, 21, &map).0, 3);
 }
@@ -71,7 +72,8 @@ fn a_token_does_not_replace_the_replacement() {
 
 #[test]
 fn invitations_need_a_place_in_the_cluster() {
-    let (none, two) = (Invitations::default(), [secret(1), secret(2)]);
+    let none = Invitations::default();
+    let two = [secret(1), secret(2)];
     assert_eq!(none.invite(&[], None, EXPIRES, &cluster(1), 0), Err(InviteError::None));
     assert_eq!(none.invite(&two, None, EXPIRES, &cluster(8), 0), Err(InviteError::Full { members: 8 }));
     let replace = |secrets, node| none.invite(secrets, Some(NodeId(node)), EXPIRES, &cluster(3), 0);

@@ -55,7 +55,9 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
 
     pub(super) fn new_bot_device(&mut self, account: AccountId) -> Result<DeviceId, DirectoryError> {
         self.meta.last_device = self.number_after(self.meta.last_device);
-        let (id, name, created_ms) = (DeviceId(self.meta.last_device), "bot".to_owned(), self.meta.time_ms);
+        let id = DeviceId(self.meta.last_device);
+        let name = "bot".to_owned();
+        let created_ms = self.meta.time_ms;
         self.tx.put_device(&DeviceRow { id, account, name, secret: NO_SECRET, created_ms, revoked_ms: None })?;
         Ok(id)
     }

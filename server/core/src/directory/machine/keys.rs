@@ -22,13 +22,15 @@ const STALE_AT_ONCE: usize = 8;
 
 impl<T: DirectoryTx + ?Sized> Step<'_, T> {
     pub(super) fn put_keys(&mut self, actor: Actor, keys: NewKeys) -> Result<DirectoryOutcome, DirectoryError> {
-        let (Actor { account, device }, failed) = (actor, |code| Ok(DirectoryOutcome::Failed(code)));
+        let Actor { account, device } = actor;
+        let failed = |code| Ok(DirectoryOutcome::Failed(code));
         match self.active(account, device)? {
             Ok((row, _)) if row.is_bot() => return failed(ErrorCode::Forbidden),
             Ok(_) => {}
             Err(code) => return failed(code),
         }
-        let (identity, old) = (self.tx.identity_key(account)?, self.tx.leaf(device)?);
+        let identity = self.tx.identity_key(account)?;
+        let old = self.tx.leaf(device)?;
         let resets = identity.is_some_and(|row| row.key != keys.identity);
         if resets && identity.map(|row| row.key) != keys.replaces {
             return failed(ErrorCode::KeysChanged);
@@ -48,7 +50,8 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
             return failed(ErrorCode::LimitExceeded);
         }
         let slots: Vec<_> = std::iter::once(keys.last_resort).chain(keys.packages).collect();
-        let (packages, put_ms) = (u32::try_from(slots.len() - 1).unwrap_or(u32::MAX), self.meta.time_ms);
+        let packages = u32::try_from(slots.len() - 1).unwrap_or(u32::MAX);
+        let put_ms = self.meta.time_ms;
         self.tx.put_leaf(&LeafRow { device, account, key: keys.leaf, batch: keys.batch, packages, put_ms })?;
         self.tx.put_key_packages(device, &slots)?;
         if is_known {
@@ -78,7 +81,8 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
         if let Err(code) = self.active(actor.account, actor.device)? {
             return Ok(DirectoryOutcome::Failed(code));
         }
-        let (mut keys, mut seen) = (Vec::new(), BTreeSet::new());
+        let mut keys = Vec::new();
+        let mut seen = BTreeSet::new();
         for device in devices.into_iter().filter(|device| seen.insert(*device)) {
             let Some(leaf) = self.tx.leaf(device)?.filter(|leaf| members.contains(&leaf.account)) else { continue };
             keys.extend(self.tx.key_package(device, leaf.packages)?.map(|package| (device, package)));

@@ -297,7 +297,8 @@ fn a_suspended_account_is_rejected_until_it_is_restored() {
 
 #[test]
 fn equal_entries_give_equal_hashes_and_others_do_not() {
-    let (one, mut other) = (World::with_alice(), World::with_alice());
+    let one = World::with_alice();
+    let mut other = World::with_alice();
     assert_eq!(one.machine.state_hash(), other.machine.state_hash());
     other.rotate("alice refresh", "r2");
     assert_ne!(one.machine.state_hash(), other.machine.state_hash());
@@ -375,7 +376,8 @@ fn only_one_of_two_concurrent_member_changes_succeeds() {
     let store = |node: u8| (NodeId(u64::from(node)), StoreId([node; 16]));
     let founded = MemberMap::founded(&(1..=3).map(store).collect(), 6);
     let change = |map: &MemberMap| DirectoryCommand::ChangeMembers { map: map.clone() };
-    let (one, other) = (founded.leave(NodeId(3)).unwrap(), founded.leave(NodeId(2)).unwrap());
+    let one = founded.leave(NodeId(3)).unwrap();
+    let other = founded.leave(NodeId(2)).unwrap();
     let before = world.machine.state_hash();
     assert_eq!(world.run(&change(&one)), DirectoryOutcome::Done);
     assert_eq!(world.effects[0], DirectoryEffect::Members(one.clone()));
@@ -418,7 +420,8 @@ fn the_apply_version_is_raised_unless_the_members_have_changed() {
 #[test]
 fn an_older_binary_stops_at_the_entry_that_raises_the_apply_version() {
     let mut world = World::with_alice();
-    let (before, index) = (world.machine.state_hash(), world.machine.applied() + 1);
+    let before = world.machine.state_hash();
+    let index = world.machine.applied() + 1;
     let raise = DirectoryCommand::RaiseApplyVersion { version: NEWER.highest, members: 0 };
     let mut rows = world.rows.clone();
     let refused = world.machine.apply(&mut rows, index, &entry(index, world.now_ms, &raise), &mut world.effects);
@@ -505,7 +508,8 @@ fn a_restored_directory_does_not_repeat_the_number_of_a_lost_account() {
         DirectoryOutcome::SignedIn { account, device } => (account, device),
         other => panic!("{other:?}"),
     };
-    let (backup, machine) = (world.rows.clone(), world.machine.clone());
+    let backup = world.rows.clone();
+    let machine = world.machine.clone();
     let lost: Vec<_> = ["bob", "carol"].map(|name| signed_up(world.run(&sign_up_command(name, None)))).into();
     assert!(lost[0] < lost[1], "many accounts in the same moment have different numbers");
     (world.rows, world.machine) = (backup, machine);

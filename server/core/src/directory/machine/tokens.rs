@@ -89,7 +89,8 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
     /// Decides whether `token` may be exchanged, and ends its family if it was stolen. Returns its
     /// device and the time of its first exchange.
     fn admit(&mut self, token: &Digest, found: &Found) -> Result<Result<(DeviceRow, u64), ErrorCode>, DirectoryError> {
-        let (now, (account, device, family)) = (self.meta.time_ms, found.owner());
+        let now = self.meta.time_ms;
+        let (account, device, family) = found.owner();
         let device = match self.active(account, device)? {
             Ok((_, device)) => device,
             Err(code) => return Ok(Err(code)),

@@ -234,7 +234,8 @@ impl Model {
                 self.links[link].pop_front();
             }
             _ => {
-                let (from, to) = (self.below(3), self.below(3));
+                let from = self.below(3);
+                let to = self.below(3);
                 self.links[from * 3 + to].clear();
                 self.routers[from].link_up(NodeId(to as u64));
             }

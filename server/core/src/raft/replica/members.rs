@@ -99,8 +99,10 @@ impl Members {
 /// impossible one.
 pub(in crate::raft) fn check(state: &ConfState) -> Result<(), &'static str> {
     let distinct = |ids: &[u64]| ids.iter().enumerate().all(|(at, id)| *id != 0 && !ids[..at].contains(id));
-    let (voters, outgoing) = (state.get_voters(), state.get_voters_outgoing());
-    let (learners, next) = (state.get_learners(), state.get_learners_next());
+    let voters = state.get_voters();
+    let outgoing = state.get_voters_outgoing();
+    let learners = state.get_learners();
+    let next = state.get_learners_next();
     if ![voters, outgoing, learners, next].into_iter().all(distinct) {
         return Err("a replica number is 0 or appears twice");
     }

@@ -63,7 +63,8 @@ impl Replica {
         if self.follows_to().is_some() && !self.raw.raft.promotable() {
             return;
         }
-        let (halted, time_out) = (self.is_halted(), self.config.election_ticks.start);
+        let halted = self.is_halted();
+        let time_out = self.config.election_ticks.start;
         let raft = &mut self.raw.raft;
         self.leaderless_ticks =
             if raft.leader_id == INVALID_ID { self.leaderless_ticks + usize::from(counts) } else { 0 };

@@ -101,7 +101,8 @@ impl Replica {
             return Err(MessageError::Installing.into());
         }
         let metadata = message.get_snapshot().get_metadata();
-        let (index, term) = (metadata.index, metadata.term);
+        let index = metadata.index;
+        let term = metadata.term;
         let log = &self.raw.raft.raft_log;
         if index == log.committed && !log.match_term(index, term) {
             return Err(ReplicaError::Contradicted { index }.into());

@@ -39,7 +39,8 @@ impl Replica {
     }
 
     fn resume(&mut self) {
-        let (next, end) = (self.applied + 1, self.handed_out + 1);
+        let next = self.applied + 1;
+        let end = self.handed_out + 1;
         // A snapshot that is being installed replaces these entries.
         let in_memory = if next >= end || self.installing.is_some() {
             Ok(Vec::new())

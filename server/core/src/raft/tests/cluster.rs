@@ -391,7 +391,9 @@ impl Cluster {
             return Ok(None);
         }
         let machine = &self.members[&from].machine;
-        let (index, term, state) = (machine.applied(), machine.applied_term(), machine.log.clone());
+        let index = machine.applied();
+        let term = machine.applied_term();
+        let state = machine.log.clone();
         let message = self.replica(from).snapshot_message(to, index, term)?;
         let message = PeerMessage::decode(&message.encode().unwrap()).unwrap();
         let reachable = !self.cut.contains(&(from, to)) && self.random(100) >= self.loss_percent;

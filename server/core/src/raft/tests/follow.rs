@@ -37,7 +37,8 @@ fn step(cluster: &mut Cluster, map: &MemberMap) -> Option<u64> {
 /// Lets the group follow the map. At step number `fatal`, the leader dies after `messages` more
 /// messages, and restarts later. Returns whether that step was reached.
 fn run(cluster: &mut Cluster, map: &MemberMap, fatal: usize, messages: usize) -> bool {
-    let (mut taken, mut back) = (0, None);
+    let mut taken = 0;
+    let mut back = None;
     for tick in 0..300 {
         if let Some(leader) = step(cluster, map) {
             taken += 1;

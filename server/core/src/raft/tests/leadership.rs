@@ -102,7 +102,8 @@ fn repeated_handovers_keep_every_acknowledged_value_in_one_order() {
         let mut acknowledged: Vec<String> = Vec::new();
         for round in 0..200 {
             cluster.loss_percent = 5;
-            let (from, to) = (1 + cluster.random(3), 1 + cluster.random(3));
+            let from = 1 + cluster.random(3);
+            let to = 1 + cluster.random(3);
             cluster.replica(from).transfer_leadership(to);
             for id in ALL {
                 let _ = cluster.propose(id, &format!("{round}/{id}"));

@@ -142,7 +142,8 @@ fn an_id_lower_than_that_of_the_nodes_replica_is_rejected() {
     let mut cluster = Cluster::new(3);
     cluster.ships = true;
     let leader = cluster.elect(&ALL);
-    let (second, third) = (member_of(NodeId(5), 1), member_of(NodeId(5), 2));
+    let second = member_of(NodeId(5), 1);
+    let third = member_of(NodeId(5), 2);
     cluster.replica(leader).propose_members(MemberChange::AddLearner(second)).unwrap();
     cluster.settle();
     let refused = cluster.replica(leader).propose_members(MemberChange::AddLearner(5));
@@ -202,7 +203,8 @@ fn a_replica_that_joins_waits_and_never_elects_itself() {
 /// F30: replaces a replica under load. The leader dies after each possible number of messages.
 #[test]
 fn a_replace_ends_in_one_group_whenever_the_leader_dies() {
-    let (mut completed, mut reverted) = (0, 0);
+    let mut completed = 0;
+    let mut reverted = 0;
     for run in 0..120 {
         let messages = run % 40;
         let (mut cluster, first) = with_learner();

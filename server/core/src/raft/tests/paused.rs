@@ -75,7 +75,9 @@ fn entries_that_arrive_during_a_copy_are_applied_after_it() {
     // The copy is on its way while the log goes on. All three are needed in turn.
     let message = {
         let machine = &cluster.members[&leader].machine;
-        let (index, term, state) = (machine.applied(), machine.applied_term(), machine.log.clone());
+        let index = machine.applied();
+        let term = machine.applied_term();
+        let state = machine.log.clone();
         (cluster.replica(leader).snapshot_message(damaged, index, term).unwrap(), state)
     };
     cluster.crash(other);

@@ -153,7 +153,8 @@ fn context(member: u64) -> Vec<u8> {
 #[test]
 fn a_malformed_message_about_a_read_is_rejected() {
     let mut replica = Replica::recover(config(1, 3), Recovered::default(), &logger()).unwrap();
-    let (ask, answer) = (MessageType::MsgReadIndex, MessageType::MsgReadIndexResp);
+    let ask = MessageType::MsgReadIndex;
+    let answer = MessageType::MsgReadIndexResp;
     let bad = Err(StepError::Message(MessageError::Context));
     assert_eq!(replica.step(about_a_read(ask, 0, b"short")), bad);
     assert_eq!(replica.step(about_a_read(ask, 0, &context(3))), bad, "in the name of another replica");

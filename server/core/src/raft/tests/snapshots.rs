@@ -282,7 +282,8 @@ fn a_useless_captured_state_is_rejected_with_a_reason() {
     let mut cluster = Cluster::new(3);
     let (leader, follower) = lagging_follower(&mut cluster);
     let other = ALL.into_iter().find(|id| *id != leader && *id != follower).unwrap();
-    let (index, term) = (cluster.members[&leader].machine.applied(), cluster.members[&leader].machine.applied_term());
+    let index = cluster.members[&leader].machine.applied();
+    let term = cluster.members[&leader].machine.applied_term();
     let not_leader = cluster.replica(other).snapshot_message(follower, index, term);
     assert_eq!(not_leader, Err(SnapshotError::NotLeader { leader: Some(leader) }));
     let replica = cluster.replica(leader);
@@ -328,7 +329,8 @@ fn the_log_keeps_the_entries_after_a_snapshot_in_flight() {
     let (leader, follower) = lagging_follower(&mut cluster);
     cluster.restart(follower).unwrap();
     cluster.tick(5);
-    let (index, term) = (cluster.members[&leader].machine.applied(), cluster.members[&leader].machine.applied_term());
+    let index = cluster.members[&leader].machine.applied();
+    let term = cluster.members[&leader].machine.applied_term();
     cluster.replica(leader).snapshot_message(follower, index, term).unwrap();
     for value in ["x", "y", "z"] {
         cluster.post(value, leader);

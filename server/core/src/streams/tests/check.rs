@@ -21,7 +21,8 @@ fn switch(world: &mut World, number: u64, is_on: bool) {
 
 impl Bob {
     fn checked() -> Self {
-        let (mut world, members) = (World::raised(), vec![(bob().account, Role::Member)]);
+        let mut world = World::raised();
+        let members = vec![(bob().account, Role::Member)];
         let create = ConversationCommand::CreateGroup { actor: alice(), nonce: [1; 16], title: String::new(), members };
         let id =
             found(&world.run(ConversationCommand::OfBackend { backend: alice().account, command: Box::new(create) }));
@@ -98,7 +99,9 @@ fn a_checked_post_obeys_the_limit_of_its_life_and_its_fence() {
 fn a_delivered_post_and_an_author_who_may_not_post_cause_no_call() {
     let mut this = Bob::checked();
     let is_called = |this: &Bob, no| {
-        let (backend, writer, post) = (alice().account, writer_of(bob()), message(no, "text"));
+        let backend = alice().account;
+        let writer = writer_of(bob());
+        let post = message(no, "text");
         let question = Question { backend, conversation: this.id, actor: bob(), writer, post };
         question.read(&this.world.store, PARTITION).unwrap().is_some()
     };
@@ -147,7 +150,8 @@ proptest! {
         mut dice in prop::collection::vec(0..100_usize, 0..80),
     ) {
         let posts: Vec<_> = (1..).zip(&plan).map(|(no, &(allowed, file))| post_of(no, allowed, file)).collect();
-        let (mut this, mut done) = (Bob::checked(), 0);
+        let mut this = Bob::checked();
+        let mut done = 0;
         while done < posts.len() {
             for post in &posts[done..] {
                 this.sends(post);
@@ -155,7 +159,8 @@ proptest! {
             assert_eq!(this.questions().len(), OPEN_QUESTIONS.min(posts.len() - done));
             let mut has_failed = false;
             while this.shell.checks + this.questions().len() > 0 {
-                let (die, open) = (dice.pop().unwrap_or(99), this.questions().len());
+                let die = dice.pop().unwrap_or(99);
+                let open = this.questions().len();
                 assert!(open <= OPEN_QUESTIONS && this.shell.checks <= 1);
                 let at = die % (open + this.shell.checks);
                 if at == open {

@@ -14,7 +14,8 @@ fn from(conversation: ConversationId, at: u64, limit: u32) -> Fetch {
 
 /// Serves a stream of bob until it waits or ends, and describes what it does.
 fn serve(stream: &mut FetchStream, world: &World, window: usize) -> String {
-    let (mut done, mut room) = (Vec::new(), window);
+    let mut done = Vec::new();
+    let mut room = window;
     let describe = |frame| match FetchDown::decode(frame).unwrap().unwrap() {
         FetchDown::Event(event) => event.seq.to_string(),
         FetchDown::Unavailable(range) => format!("not {}-{}", range.from, range.to),
@@ -46,7 +47,8 @@ fn serve(stream: &mut FetchStream, world: &World, window: usize) -> String {
 
 #[test]
 fn pages_are_answered_in_order_before_the_stream_ends() {
-    let ((world, id), mut stream) = (group(3), FetchStream::default());
+    let (world, id) = group(3);
+    let mut stream = FetchStream::default();
     for frame in [Some(raw(&from(id, 2, 2))), Some(raw(&from(id, 5, 2))), None] {
         stream.receive(frame).unwrap();
     }
@@ -55,14 +57,16 @@ fn pages_are_answered_in_order_before_the_stream_ends() {
 
 #[test]
 fn a_page_reads_only_what_the_stream_has_room_for() {
-    let ((world, id), mut stream) = (group(3), FetchStream::default());
+    let (world, id) = group(3);
+    let mut stream = FetchStream::default();
     stream.receive(Some(raw(&from(id, 3, 9)))).unwrap();
     assert_eq!(serve(&mut stream, &world, 1), "3, flush, 4, flush, page 3-4 of 4");
 }
 
 #[test]
 fn no_page_has_events_from_the_absence_of_a_member() {
-    let ((mut world, id), mut stream) = (group(1), FetchStream::default());
+    let (mut world, id) = group(1);
+    let mut stream = FetchStream::default();
     for (no, role) in [(2, Role::None), (3, Role::Member), (4, Role::Admin)] {
         world.change(alice(), id, &[(bob(), role)]);
         world.post(id, alice(), &about(no, EventKind::Edit, 2));
@@ -79,7 +83,8 @@ fn no_page_has_events_from_the_absence_of_a_member() {
 
 #[test]
 fn an_unknown_anchor_and_a_failed_read_close_the_stream() {
-    let ((world, id), mut stream) = (group(1), FetchStream::default());
+    let (world, id) = group(1);
+    let mut stream = FetchStream::default();
     stream.receive(Some(raw(&Fetch { anchor: Anchor(99), ..from(id, 1, 1) }))).unwrap();
     assert_eq!(serve(&mut stream, &world, 1), "closed InvalidArgument");
     let mut stream = FetchStream::default();
@@ -91,7 +96,8 @@ fn an_unknown_anchor_and_a_failed_read_close_the_stream() {
 
 #[test]
 fn only_unanswered_fetches_count_against_the_limit() {
-    let ((world, id), mut stream) = (group(1), FetchStream::default());
+    let (world, id) = group(1);
+    let mut stream = FetchStream::default();
     for _ in 0..2 {
         serve(&mut stream, &world, 1_000);
         for _ in 0..limits::FETCHES_IN_FLIGHT {

@@ -60,7 +60,8 @@ impl SnapshotJobs {
                 Event::SnapshotSent { partition, to, ok }
             }
             SnapshotEvent::Staged { from, message, staged, is_thin, reply } => {
-                let (id, partition) = (self.next_staged, staged.partition());
+                let id = self.next_staged;
+                let partition = staged.partition();
                 self.next_staged += 1;
                 self.staged.insert(id, (staged, reply));
                 Event::Staged { id, partition, from, message, is_thin }

@@ -41,7 +41,8 @@ pub(super) fn start(
     let (jobs, queue) = bounded::<Job>(SENT_AT_ONCE);
     for _ in 0..SENT_AT_ONCE {
         let sender = Outgoing { of: of.clone(), events: events.clone() };
-        let (queue, runtime): (Receiver<Job>, _) = (queue.clone(), runtime("snapshots-out")?);
+        let queue: Receiver<Job> = queue.clone();
+        let runtime = runtime("snapshots-out")?;
         supervisor.spawn(Stage::Pipeline, "snapshots-out", move || {
             queue.into_iter().for_each(|job| runtime.block_on(sender.run(&job)));
             Ok(())
@@ -57,7 +58,8 @@ struct Outgoing {
 
 impl Outgoing {
     async fn run(&self, job: &Job) {
-        let (partition, to) = (job.partition, job.to);
+        let partition = job.partition;
+        let to = job.to;
         let begun = Instant::now();
         let result = tokio::select! {
             result = self.send(job) => result,
@@ -81,7 +83,8 @@ impl Outgoing {
 
     /// Returns the index of the sent state, and the number of bytes read for it.
     async fn send(&self, job: &Job) -> Result<(u64, u64), String> {
-        let (partition, node) = (job.partition, node_of(job.to));
+        let partition = job.partition;
+        let node = node_of(job.to);
         let capture = self.of.capture(partition, job.is_thin)?;
         let index = capture.applied();
         let (reply, message) = oneshot::channel();

@@ -125,7 +125,8 @@ impl Stager {
             None => (self.of.stage(partition)?, SnapshotProgress::default()),
         };
         tracing::info!(%partition, node = %from, index, chunks = progress.chunks, "receiving a snapshot");
-        let (receiver, touched) = (Arc::downgrade(alive), Instant::now());
+        let receiver = Arc::downgrade(alive);
+        let touched = Instant::now();
         let incoming = Incoming { id: header.id, ticket, from, message, index, staged, progress, receiver, touched };
         self.incoming.insert(partition, incoming);
         Ok(Begun { transfer: TransferId { partition, ticket }, have: progress })

@@ -306,7 +306,8 @@ async fn a_replica_is_built_while_the_log_behind_it_outgrows_the_memory() {
     world.net.held.send_replace(true);
     world.start(NodeId(3));
     // Posts go on while the snapshot is sent, and also while node 3 gets the log behind it.
-    let (mut begun, mut behind) = (None, None);
+    let mut begun = None;
+    let mut behind = None;
     while behind.is_none_or(|last| stats(&world, 3).applied < last) {
         number += 1;
         posted_of(world.node(1), id, ALICE, 1, number, vec![7; 4_000].into()).await;
@@ -466,7 +467,8 @@ async fn an_entry_of_a_newer_release_halts_only_its_partition() {
         let id = create(world.node(1), ALICE, peer).await;
         conversations.insert(world.node(1).partition_of(id), id);
     }
-    let (halted, other) = (conversations[&PartitionId(1)], conversations[&PartitionId(2)]);
+    let halted = conversations[&PartitionId(1)];
+    let other = conversations[&PartitionId(2)];
     posted(world.node(1), halted, ALICE, 1, 1).await;
     world.agree().await;
     let newer = ConversationCommand::Gate { number: 1, gate: Gate::ApplyVersion(2) };
@@ -569,7 +571,8 @@ async fn a_damaged_state_is_replaced_by_copies_while_the_node_votes() {
     world.start(NodeId(2));
     world.agree().await;
     let read_on = |node: u64| world.node(node).read(read);
-    let (copied, original) = (read_on(3).await.unwrap().unwrap(), read_on(1).await.unwrap().unwrap());
+    let copied = read_on(3).await.unwrap().unwrap();
+    let original = read_on(1).await.unwrap().unwrap();
     assert!(copied == original && copied >= 200, "{copied} of {original} events");
     assert!(world.node(3).stats().snapshots_installed.get() >= 1);
 }
@@ -594,8 +597,8 @@ async fn a_flipped_bit_costs_only_the_state_of_its_partition() {
     let mut world = World::new().await;
     let partition_of = |peer| world.node(1).partition_of(ConversationId::direct(ALICE.account, peer));
     let peer_in = |number| (2..99).map(AccountId).find(|peer| partition_of(*peer) == PartitionId(number)).unwrap();
-    let (hit, spared) =
-        (create(world.node(1), ALICE, peer_in(1)).await, create(world.node(1), ALICE, peer_in(2)).await);
+    let hit = create(world.node(1), ALICE, peer_in(1)).await;
+    let spared = create(world.node(1), ALICE, peer_in(2)).await;
     // Random bytes cannot be compressed, so the files contain them.
     let bodies: Vec<Bytes> = (0..100).map(|_| (0..4_000).map(|_| rand::random::<u8>()).collect()).collect();
     for (number, body) in (1..).zip(&bodies) {
@@ -670,7 +673,8 @@ async fn a_damaged_directory_is_replaced_by_a_copy_while_the_node_votes() {
     world.start(NodeId(2));
     world.agree().await;
     let read_on = |node: u64| world.node(node).read_directory(accounts);
-    let (copied, original) = (read_on(3).await.unwrap().unwrap(), read_on(1).await.unwrap().unwrap());
+    let copied = read_on(3).await.unwrap().unwrap();
+    let original = read_on(1).await.unwrap().unwrap();
     assert!(copied == original && copied.iter().flatten().count() >= 200);
 }
 
@@ -693,7 +697,8 @@ async fn a_node_that_lost_acknowledged_entries_stops_and_cannot_restart() {
     let id = create(world.node(1), ALICE, BOB).await;
     world.agree().await;
     world.kill(NodeId(3)).await;
-    let (path, old) = (world.path(NodeId(3)), world.dir.path().join("old"));
+    let path = world.path(NodeId(3));
+    let old = world.dir.path().join("old");
     copy(&path, &old);
     posted(world.node(1), id, ALICE, 1, 1).await;
     world.start(NodeId(3));

@@ -22,7 +22,8 @@ async fn two_ticks(node: &Node) {
 
 /// Blocks the replica thread until the result is dropped.
 async fn hold_replica_thread(runner: &NodeRunner) -> Sender<()> {
-    let ((hold, released), (holds, held)) = (bounded(0), oneshot::channel());
+    let (hold, released) = bounded(0);
+    let (holds, held) = oneshot::channel();
     runner.runtime.as_ref().unwrap().handle().spawn(async move {
         holds.send(()).unwrap();
         _ = released.recv();

@@ -26,7 +26,8 @@ pub(in crate::engine) fn start(
     turns: &Arc<Turns>,
 ) -> Result<crossbeam_channel::Sender<LogRead>, StartError> {
     let (reads, to_read) = bounded(usize::from(partitions) + 1);
-    let (log, turns) = (Arc::clone(log), Arc::clone(turns));
+    let log = Arc::clone(log);
+    let turns = Arc::clone(turns);
     supervisor.spawn(Stage::Pipeline, "log-reader", move || {
         run(&log, &to_read, &turns);
         Ok(())

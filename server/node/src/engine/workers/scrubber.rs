@@ -116,7 +116,8 @@ impl Scrubber {
     /// Runs until `end` disconnects.
     fn run(self, end: &Receiver<()>) -> Result<(), FatalError> {
         let check_every = self.within.0 / 256;
-        let (mut checked, mut purged) = (Instant::now(), None);
+        let mut checked = Instant::now();
+        let mut purged = None;
         let mut continues = self.progress.position().is_some();
         while end.recv_timeout(check_every.min(LOOK_EVERY)) == Err(RecvTimeoutError::Timeout) {
             if self.shared.purged.swap(false, Ordering::AcqRel) {
@@ -171,7 +172,8 @@ mod tests {
 
     #[test]
     fn the_next_run_counts_from_the_beginning_of_an_interrupted_one() {
-        let (dir, day) = (tempfile::tempdir().unwrap(), Duration::from_secs(86_400));
+        let dir = tempfile::tempdir().unwrap();
+        let day = Duration::from_secs(86_400);
         Progress::of(dir.path()).reached(SystemTime::now() - 2 * day, b"key");
         let progress = Progress::of(dir.path());
         let (begun, position) = progress.position().unwrap();

@@ -191,7 +191,8 @@ impl StateWriter {
         let applier = Applier::load(self.state.as_ref(), partition, self.shared.applies);
         let mut applier = applier.map_err(|error| failed(error.to_string()))?;
         applier.term = install.term;
-        let (hash, holding) = (applier.state_hash(), applier.holding());
+        let hash = applier.state_hash();
+        let holding = applier.holding();
         let row = read::partition(self.state.as_ref(), partition).map_err(|error| failed(error.to_string()))?;
         let position = self.appliers.iter_mut().find(|applier| applier.partition == partition);
         *position.ok_or_else(|| failed("there is no such partition".to_owned()))? = applier;
@@ -234,7 +235,9 @@ impl StateWriter {
     /// next write.
     fn copy(&mut self, partition: PartitionId, work: &Work) -> Result<usize, FatalError> {
         let failed = |error: &dyn Display| FatalError::Apply { partition, message: error.to_string() };
-        let (position, state, versions) = (self.position(partition)?, Arc::clone(&self.state), self.shared.applies);
+        let position = self.position(partition)?;
+        let state = Arc::clone(&self.state);
+        let versions = self.shared.applies;
         if *work == Work::Thin {
             self.write_out()?;
         }
@@ -260,7 +263,8 @@ impl StateWriter {
         self.shared.stats.posts_copied.inc_by(posts(&change.effects));
         applier.effects.append(&mut change.effects);
         applier.held = change.holding.or(applier.held);
-        let (rows, holding) = (change.batch.ops.len(), applier.holding());
+        let rows = change.batch.ops.len();
+        let holding = applier.holding();
         if change.drops_history {
             state.drop_history(partition, &change.batch).map_err(|error| failed(&error))?;
             // The channel has room for every partition.

@@ -86,7 +86,8 @@ async fn cut(stream_type: u64, bytes: &[u8]) -> CloseCode {
 
 #[tokio::test]
 async fn malformed_and_unexpected_frames_close_with_a_code() {
-    let (urgent, forward) = (StreamType::URGENT.0, StreamType::FORWARD.0);
+    let urgent = StreamType::URGENT.0;
+    let forward = StreamType::FORWARD.0;
     let raft = FrameType::RAFT.0;
     assert_eq!(cut(urgent, &raw(raft, &[0, 3, 0xff, 0xff, 0xff])).await, CloseCode::MALFORMED);
     assert_eq!(cut(urgent, &[0x80, 0x00]).await, CloseCode::MALFORMED, "a length that is not in its shortest form");

@@ -5,7 +5,8 @@ use super::*;
 #[tokio::test]
 async fn two_nodes_exchange_every_class_in_both_directions() {
     let fixture = Fixture::new(2);
-    let (one, two) = (fixture.start(1), fixture.start(2));
+    let one = fixture.start(1);
+    let two = fixture.start(2);
     assert_eq!(one.sink.up(2).await.version, 1);
     two.sink.up(1).await;
     for (from, to, name) in [(&one, &two, 1), (&two, &one, 2)] {
@@ -37,19 +38,22 @@ async fn two_nodes_exchange_every_class_in_both_directions() {
 #[tokio::test]
 async fn a_node_sends_few_packets_without_news() {
     let fixture = Fixture::new(2);
-    let (one, two) = (fixture.start(1), fixture.start(2));
+    let one = fixture.start(1);
+    let two = fixture.start(2);
     one.sink.up(2).await;
     two.sink.up(1).await;
     one.cluster.call(NodeId(2), Bytes::new()).await.unwrap();
     let link = two.cluster.0.peer(NodeId(1)).unwrap().link().unwrap();
-    let (begun, before) = (std::time::Instant::now(), link.connection.stats().udp_tx.datagrams);
+    let begun = std::time::Instant::now();
+    let before = link.connection.stats().udp_tx.datagrams;
     for number in 0..250_u8 {
         one.cluster.send_presence(NodeId(2), vec![number].into()).unwrap();
         two.sink.exactly(Received::Presence(1, vec![number].into())).await;
     }
     let stats = link.connection.stats();
     // One for five packets, one for each expired timer, and a few that search for the path's MTU.
-    let (sent, most) = (stats.udp_tx.datagrams - before, 50 + begun.elapsed().as_millis() / 25 + 20);
+    let sent = stats.udp_tx.datagrams - before;
+    let most = 50 + begun.elapsed().as_millis() / 25 + 20;
     assert!(u128::from(sent) <= most, "{sent} packets");
     assert_eq!((stats.frame_tx.stop_sending, stats.frame_rx.stop_sending), (0, 0), "a call is read to its end");
     one.stop().await;
@@ -83,7 +87,8 @@ async fn three_nodes_have_one_connection_for_each_pair_and_keep_it() {
 #[tokio::test]
 async fn frames_of_a_class_arrive_in_order() {
     let fixture = Fixture::new(2);
-    let (one, two) = (fixture.start(1), fixture.start(2));
+    let one = fixture.start(1);
+    let two = fixture.start(2);
     one.sink.up(2).await;
     for number in 0..300 {
         one.cluster.send_raft(NodeId(2), vec![(PartitionId(1), message(1, 2, number, 5_000))]);
@@ -116,7 +121,8 @@ async fn frames_of_a_class_arrive_in_order() {
 #[tokio::test]
 async fn heartbeats_of_all_partitions_are_one_frame() {
     let fixture = Fixture::new(2);
-    let (one, two) = (fixture.start(1), fixture.start(2));
+    let one = fixture.start(1);
+    let two = fixture.start(2);
     one.sink.up(2).await;
     let all: Vec<_> = (0..=256).map(|partition| (PartitionId(partition), message(1, 2, 1_000_000, 0))).collect();
     one.cluster.send_raft(NodeId(2), all.clone());
@@ -160,7 +166,8 @@ impl BlockOnSpawned for tokio::runtime::Runtime {
 #[tokio::test]
 async fn a_stop_is_noticed_at_once_and_a_restarted_node_is_connected_again() {
     let fixture = Fixture::new(2);
-    let (one, two) = (fixture.start(1), fixture.start(2));
+    let one = fixture.start(1);
+    let two = fixture.start(2);
     one.sink.up(2).await;
     two.sink.up(1).await;
     two.stop().await;
@@ -194,7 +201,8 @@ async fn changes_of_the_formation_state_reach_the_peers() {
 #[tokio::test]
 async fn unanswered_calls_are_limited_in_number_and_time() {
     let fixture = Fixture::new(2);
-    let (one, two) = (fixture.start(1), fixture.start(2));
+    let one = fixture.start(1);
+    let two = fixture.start(2);
     one.sink.up(2).await;
     two.sink.silent.store(true, std::sync::atomic::Ordering::Relaxed);
     let ask = || one.cluster.call(NodeId(2), Bytes::from_static(b"?"));
@@ -215,7 +223,8 @@ async fn unanswered_calls_are_limited_in_number_and_time() {
 #[tokio::test]
 async fn requests_about_files_wait_for_a_place_in_their_own_lane() {
     let fixture = Fixture::new(2);
-    let (one, two) = (fixture.start(1), fixture.start(2));
+    let one = fixture.start(1);
+    let two = fixture.start(2);
     one.sink.up(2).await;
     let ask = |lane, question: Vec<u8>| one.cluster.call_about_files(NodeId(2), lane, question.into());
     // These are never answered, and take all places of their lane.
@@ -258,7 +267,8 @@ async fn a_stopped_transport_leaves_no_task() {
 #[tokio::test]
 async fn new_connections_use_renewed_certificates() {
     let fixture = Fixture::new(2);
-    let (one, two) = (fixture.start(1), fixture.start(2));
+    let one = fixture.start(1);
+    let two = fixture.start(2);
     one.sink.up(2).await;
     let shown = |node: &TestNode| {
         let link = node.cluster.0.peer(NodeId(2)).unwrap().link().unwrap();

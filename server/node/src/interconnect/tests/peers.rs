@@ -17,7 +17,8 @@ fn peers(fixture: &Fixture, nodes: &[u64]) -> Vec<PeerAddress> {
 async fn a_new_peer_is_connected_and_a_removed_one_is_refused() {
     let fixture = Fixture::new(3);
     let one = TestNode::start(without(&fixture, 1, 3));
-    let (two, three) = (fixture.start(2), fixture.start(3));
+    let two = fixture.start(2);
+    let three = fixture.start(3);
     one.sink.up(2).await;
     let refused = || three.peer(1).last_error.is_some_and(|error| error.contains("node 3 is not among"));
     eventually("the refusal of node 3", refused).await;
@@ -66,7 +67,8 @@ async fn a_peer_at_another_address_is_dialled_there() {
 #[tokio::test]
 async fn a_peer_that_is_no_longer_allowed_is_disconnected_with_the_reason() {
     let fixture = Fixture::new(2);
-    let (one, two) = (fixture.start(1), fixture.start(2));
+    let one = fixture.start(1);
+    let two = fixture.start(2);
     one.sink.up(2).await;
     two.sink.up(1).await;
     *one.sink.allowed.lock() = Some("it has another disk".to_owned());

@@ -112,7 +112,8 @@ async fn the_log_says_what_to_do_about_certificates_that_tls_rejects() {
     let words = ["127.0.0.1", "not issued by the cluster's authority", "pki node"];
     refused_by_tls(&fixture, &lines, Stranger::new(&files), 51, &words).await;
 
-    let (dir, then) = (fixture.dir.path().join("old"), SystemTime::now() - Duration::from_secs(86_400));
+    let dir = fixture.dir.path().join("old");
+    let then = SystemTime::now() - Duration::from_secs(86_400);
     let old = make_node_between(&fixture.ca(), NodeId(2), &dir, then, then + Duration::from_secs(60)).unwrap();
     let files = Files { certificate: old.certificate, key: old.key, ..fixture.files(2) };
     refused_by_tls(&fixture, &lines, Stranger::new(&files), 45, &["expired", "pki node"]).await;

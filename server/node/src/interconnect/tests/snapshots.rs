@@ -70,11 +70,14 @@ struct Pair {
 impl Pair {
     async fn new(permits: usize) -> Self {
         let fixture = Fixture::new(2);
-        let (one, two) = (fixture.start(1), fixture.start(2));
+        let one = fixture.start(1);
+        let two = fixture.start(2);
         one.sink.up(2).await;
         two.sink.up(1).await;
-        let (store, permits) = (Arc::<Mutex<Store>>::default(), Arc::new(Semaphore::new(permits)));
-        let (taken, allowed) = (store.clone(), permits.clone());
+        let store = Arc::<Mutex<Store>>::default();
+        let permits = Arc::new(Semaphore::new(permits));
+        let taken = store.clone();
+        let allowed = permits.clone();
         *two.sink.snapshots.lock() =
             Some(Box::new(move |_| Ok(Box::new(Receiver { store: taken.clone(), permits: allowed.clone() }))));
         Self { one, two, store, permits }

@@ -99,7 +99,8 @@ fn readers_that_close_at_the_same_time_do_not_deadlock() {
         let (closed, all_closed) = std::sync::mpsc::channel();
         let at_once = std::sync::Arc::new(std::sync::Barrier::new(readers.len()));
         for (number, mut reader) in readers.into_iter().enumerate() {
-            let (closed, at_once) = (closed.clone(), at_once.clone());
+            let closed = closed.clone();
+            let at_once = at_once.clone();
             std::thread::spawn(move || {
                 reader.rows().unwrap().meta().unwrap();
                 at_once.wait();
@@ -231,12 +232,14 @@ fn killed_now(dir: &Path) -> tempfile::TempDir {
 
 #[test]
 fn readers_follow_to_an_installed_snapshot() {
-    let (one, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let one = tempfile::tempdir().unwrap();
+    let other = tempfile::tempdir().unwrap();
     let (mut from, mut machine) = filled(one.path(), 1..=50);
     let (mut to, _) = filled(other.path(), 1..=3);
     let mut reader = to.reader().unwrap();
     assert!(reader.rows().unwrap().account(AccountId(50)).unwrap().is_none());
-    let (capture, hash) = (from.files().capture().unwrap(), machine.state_hash());
+    let capture = from.files().capture().unwrap();
+    let hash = machine.state_hash();
     sign_up(&mut from, &mut machine, 51);
     assert_eq!(capture.applied(), 50);
     let staged = ship(capture, &to, 10_000);
@@ -262,7 +265,8 @@ fn readers_follow_to_an_installed_snapshot() {
 
 #[test]
 fn a_crash_leaves_either_the_old_or_the_new_database() {
-    let (one, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let one = tempfile::tempdir().unwrap();
+    let other = tempfile::tempdir().unwrap();
     let (from, _) = filled(one.path(), 1..=50);
     let (mut to, _) = filled(other.path(), 1..=3);
     let copying = from.files().capture().unwrap().copy(|| true).unwrap();
@@ -292,7 +296,8 @@ fn a_crash_leaves_either_the_old_or_the_new_database() {
 
 #[test]
 fn a_damaged_newer_or_cancelled_snapshot_is_refused() {
-    let (one, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let one = tempfile::tempdir().unwrap();
+    let other = tempfile::tempdir().unwrap();
     let (mut from, _) = filled(one.path(), 1..=200);
     let (to, _) = filled(other.path(), 1..=3);
     assert!(from.files().capture().unwrap().copy(|| false).unwrap().is_none());

@@ -72,7 +72,8 @@ impl Table {
 
     /// Changes the entry of a partition. Earlier copies of the table keep theirs.
     fn entry(&mut self, partition: PartitionId) -> &mut Current {
-        let (table, at) = (Arc::make_mut(&mut self.0), usize::from(partition.0));
+        let table = Arc::make_mut(&mut self.0);
+        let at = usize::from(partition.0);
         table.resize(table.len().max(at + 1), Current::default());
         &mut table[at]
     }
@@ -235,7 +236,8 @@ fn is_empty(db: &DB) -> Result<bool, StoreError> {
 /// Deletes all generations that are not current. Reads one key of each generation. Returns the
 /// partitions that have rows.
 fn delete_leftovers(db: &DB, unlogged: &WriteOptions, table: &Table) -> Result<Vec<PartitionId>, StoreError> {
-    let (mut batch, mut found) = (rocksdb::WriteBatch::default(), Vec::new());
+    let mut batch = rocksdb::WriteBatch::default();
+    let mut found = Vec::new();
     let mut rows = db.raw_iterator();
     rows.seek_to_first();
     while let Some(key) = rows.key() {
@@ -244,7 +246,8 @@ fn delete_leftovers(db: &DB, unlogged: &WriteOptions, table: &Table) -> Result<V
         if *partition == META {
             break;
         }
-        let (partition, generation) = (u16::from_be_bytes(*partition), u32::from_be_bytes(*generation));
+        let partition = u16::from_be_bytes(*partition);
+        let generation = u32::from_be_bytes(*generation);
         if generation == table.of(partition) {
             found.push(PartitionId(partition));
         } else {

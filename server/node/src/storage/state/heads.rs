@@ -152,7 +152,9 @@ impl Heads {
             _ = rows.iter().all(|(key, value)| value.as_ref().is_none_or(|value| visit(key, value)));
             return Ok(());
         }
-        let (mut found, mut bytes, mut goes_on) = (Vec::new(), 0, true);
+        let mut found = Vec::new();
+        let mut bytes = 0;
+        let mut goes_on = true;
         read(&mut |key, value| {
             if bytes <= SLOT_BYTES {
                 let row = (Bytes::copy_from_slice(key), Some(Bytes::copy_from_slice(value)));
@@ -260,7 +262,9 @@ mod tests {
         }
 
         fn scan(&self, from: &[u8], to: &[u8]) {
-            let (limit, mut expected, mut found) = (usize::from(self.below(6)), Vec::new(), Vec::new());
+            let limit = usize::from(self.below(6));
+            let mut expected = Vec::new();
+            let mut found = Vec::new();
             let add = |rows: &mut Vec<Vec<u8>>, key: &[u8], value: &[u8]| {
                 rows.push([key, value].concat());
                 rows.len() < limit

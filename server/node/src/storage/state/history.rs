@@ -114,7 +114,8 @@ impl StateDb {
     /// [`StateDb::reclaim`] frees the disk space.
     pub fn drop_history(&self, partition: PartitionId, mark: &WriteBatch) -> Result<(), StoreError> {
         self.generations.set_thin(partition, true);
-        let (mut ops, table) = (rocksdb::WriteBatch::default(), self.generations.with(Table::clone));
+        let mut ops = rocksdb::WriteBatch::default();
+        let table = self.generations.with(Table::clone);
         for (from, to) in history::ranges(partition) {
             let (from, to) = table.range(&from, &to)?;
             ops.delete_range(from, to);

@@ -83,7 +83,9 @@ impl StateDb {
         set_perf_stats(PerfStatsLevel::EnableCount);
         let counts = PerfContext::default();
         let skipped = || counts.metric(PerfMetric::InternalKeySkippedCount);
-        let (mut scanned, mut before, mut expected) = (Scanned::default(), from.to_vec(), skipped());
+        let mut scanned = Scanned::default();
+        let mut before = from.to_vec();
+        let mut expected = skipped();
         rows.seek(from);
         loop {
             let row = rows.item();

@@ -140,7 +140,8 @@ impl StateDb {
 
     /// Like [`StateDb::stage_chunk`], for a thin replica: with the mark, and without the history.
     pub fn stage_shared(&self, staging: &Staging, chunk: &[u8]) -> Result<(), StoreError> {
-        let ((key, value), mut mark) = (thin_mark(staging.partition), Vec::new());
+        let (key, value) = thin_mark(staging.partition);
+        let mut mark = Vec::new();
         put_row(&mut mark, &key[2..], &value);
         self.stage_chunk(staging, &mark)?;
         self.stage_rows(staging, chunk, |key| !history::is_history(&[0, 0, key[0]]))

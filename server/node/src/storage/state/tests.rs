@@ -238,7 +238,8 @@ fn physical(db: &StateDb) -> usize {
 
 #[test]
 fn a_snapshot_in_chunks_restores_the_same_state() {
-    let (one, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let one = tempfile::tempdir().unwrap();
+    let other = tempfile::tempdir().unwrap();
     let (from, mut machine) = filled(one.path(), 200);
     let (to, _) = filled(other.path(), 7);
     let (staging, applied) = ship(&from, &to, 1_000);
@@ -281,7 +282,8 @@ fn chunks_are_repeatable_and_ignore_later_writes() {
 
 #[test]
 fn a_crash_before_the_flip_leaves_only_the_old_state() {
-    let (one, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let one = tempfile::tempdir().unwrap();
+    let other = tempfile::tempdir().unwrap();
     let (from, _) = filled(one.path(), 200);
     let (to, _) = filled(other.path(), 7);
     let old = all(&to);
@@ -301,7 +303,8 @@ fn a_crash_before_the_flip_leaves_only_the_old_state() {
 
 #[test]
 fn a_crash_after_the_flip_leaves_only_the_new_state() {
-    let (one, other) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let one = tempfile::tempdir().unwrap();
+    let other = tempfile::tempdir().unwrap();
     let (from, _) = filled(one.path(), 200);
     let (to, _) = filled(other.path(), 7);
     let (staging, applied) = ship(&from, &to, 1_000);
@@ -316,11 +319,13 @@ fn a_crash_after_the_flip_leaves_only_the_new_state() {
 #[test]
 fn a_partition_is_salvaged_completely_or_not_at_all() {
     let [one, other, new] = [(); 3].map(|()| tempfile::tempdir().unwrap());
-    let ((from, _), old) = (filled(one.path(), 200), open(other.path()));
+    let (from, _) = filled(one.path(), 200);
+    let old = open(other.path());
     let (staging, applied) = ship(&from, &old, 1_000);
     old.install(&staging, &install(applied)).unwrap();
     drop(old);
-    let (old, to) = (StateDb::open_read_only(other.path()).unwrap(), open(new.path()));
+    let old = StateDb::open_read_only(other.path()).unwrap();
+    let to = open(new.path());
     let steps = RefCell::new(0..1);
     assert_eq!(to.salvage(&old, PARTITION, || steps.borrow_mut().next().is_some()), Ok(false));
     assert_eq!(physical(&to), 0);

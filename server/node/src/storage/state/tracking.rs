@@ -105,7 +105,8 @@ impl StateDb {
     pub fn snapshot_for_backup(&self, partitions: &[PartitionId]) -> BackupSnapshot<'_> {
         let tracking = &self.tracking;
         let mut known = tracking.known.lock();
-        let (moment, mut recent) = (tracking.moment.write(), tracking.recent.lock());
+        let moment = tracking.moment.write();
+        let mut recent = tracking.recent.lock();
         // A change that the lock does not exclude may be on either side of the snapshot.
         let before = self.db.latest_sequence_number();
         let rows = StateSnapshot { caches_gets: false, caches_scans: false, ..self.snapshot() };

@@ -77,7 +77,8 @@ pub(in crate::backup) fn choose<'a>(
     // Each round ends, or adds a node here.
     let mut failed = BTreeMap::new();
     loop {
-        let (me, mut cutters) = (transport.node(), BTreeMap::new());
+        let me = transport.node();
+        let mut cutters = BTreeMap::new();
         let mut whole = BTreeMap::from([(me, stores.whole(terms.alone).map_err(BackupError::Source)?)]);
         for (node, answer) in source.block_on(survey(transport, &failed, terms.alone))? {
             match answer {

@@ -66,12 +66,14 @@ fn follow(owner: &mut Owner<'_>, source: &Source<'_>, stores: &Stores) -> Result
     let captured = Captured::new(&snapshot, stores, &partitions, alone)?;
     owner.send(&Reply::Captured(captured.apply_version()?))?;
 
-    let (names, mut pace) = (Names::of(names), Pace::new(mb_per_s));
+    let names = Names::of(names);
+    let mut pace = Pace::new(mb_per_s);
     loop {
         match owner.next()? {
             Order::Files { partition, after } => owner.send(&Reply::Files(captured.files(partition, after)?))?,
             Order::Cut { partition, previous, now_ms } => {
-                let (mut waiting, mut bytes) = (Vec::new(), 0);
+                let mut waiting = Vec::new();
+                let mut bytes = 0;
                 let cut = captured.cut((partition, &previous, now_ms), |content| {
                     let id = names.of_chunk(content);
                     waiting.push((id.into(), Bytes::copy_from_slice(content)));

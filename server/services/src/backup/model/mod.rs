@@ -116,7 +116,8 @@ impl World {
             Some(holder) if !self.one_in(4) => holder,
             _ => any,
         };
-        let (owner, id) = (old.owner.clone(), machines.len() as u64 + 1);
+        let owner = old.owner.clone();
+        let id = machines.len() as u64 + 1;
         let empty = |data| Memory { data, ..Memory::default() };
         let new = match self.below(if old.is_busy.get() { 4 } else { 12 }) {
             0 => Machine::new(owner, old.site, old.memory.get(), old.past.borrow().clone()),
@@ -177,7 +178,8 @@ impl World {
         } else {
             turn.set_policy(Policy { keep_s: KEEP_S, ..Policy::default() }, &[]);
         }
-        let (existing, mut manifest) = (repository.objects()?, Manifest::default());
+        let existing = repository.objects()?;
+        let mut manifest = Manifest::default();
         let chunks: Vec<_> = (0..3).map(|_| self.below(9).to_be_bytes().to_vec()).collect();
         for chunk in &chunks {
             let id = self.key.name_of_chunk(chunk);
@@ -194,7 +196,8 @@ impl World {
 
     /// Checks that every reported backup that the policy keeps restores whole.
     fn check(self: &Rc<Self>) {
-        let (repository, reported) = (self.calm(), self.reported.borrow());
+        let repository = self.calm();
+        let reported = self.reported.borrow();
         let restore = |entry| {
             let manifest = repository.manifest(entry).ok()?;
             repository.read_all(manifest.chunks()).collect::<Result<Vec<_>, _>>().ok()
@@ -210,11 +213,13 @@ impl World {
 
     /// Checks that backups go on when the faults end, and that everything expired leaves.
     fn settle(self: &Rc<Self>) {
-        let (repository, machine) = (self.calm(), self.machines.borrow()[0].clone());
+        let repository = self.calm();
+        let machine = self.machines.borrow()[0].clone();
         machine.claimant().take(&repository, true, 0).unwrap();
         for _ in 0..2 {
             self.true_ms.set(self.true_ms.get() + 24 * HOUR_MS);
-            let (mut turn, now_ms) = (Turn::begin(&repository, &machine.claimant()).unwrap(), self.true_ms.get());
+            let mut turn = Turn::begin(&repository, &machine.claimant()).unwrap();
+            let now_ms = self.true_ms.get();
             turn.set_policy(Policy::default(), &[]);
             turn.forget_missing().unwrap();
             turn.complete(now_ms, &Manifest::default()).unwrap();

@@ -54,7 +54,8 @@ impl FaultyStore {
     }
 
     fn trace(&self, verb: &str, name: &str) {
-        let (number, at_ms) = (self.command.as_ref().map_or(0, |command| command.number), self.world.true_ms.get());
+        let number = self.command.as_ref().map_or(0, |command| command.number);
+        let at_ms = self.world.true_ms.get();
         let blind = if self.faults.is_blind { " (blind)" } else { "" };
         self.world.trace.borrow_mut().push(format!("{at_ms} command {number}{blind} {verb} {name}"));
     }

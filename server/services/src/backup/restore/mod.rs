@@ -62,7 +62,8 @@ pub fn restore(
     (placement, patience): (&Placement, &Patience),
     report: Report<'_>,
 ) -> Result<Restored, BackupError> {
-    let (dir, founding) = (&placement.dir, &placement.founding);
+    let dir = &placement.dir;
+    let founding = &placement.founding;
     let (entry, manifest) = find(repository, number, founding)?;
     let (config, mut notes) = settings::restored(&manifest.settings, placement)?;
     let mut target = Target::check(dir, &config)?;
@@ -73,7 +74,8 @@ pub fn restore(
     let memory = memory(repository, &config, newest_ms)?;
 
     target.begin(&format!("{:.8}", repository.key.fingerprint().to_string()), &work_name(entry, founding, extent))?;
-    let (data_dir, mut media) = (dir.join(&config.data_dir), config.media.clone());
+    let data_dir = dir.join(&config.data_dir);
+    let mut media = config.media.clone();
     media.resolve(dir);
     // The size of the compressed rows is not known, so only the files count.
     if media.bucket.is_none() && !target.continues && !founding.is_spread() {
@@ -84,8 +86,10 @@ pub fn restore(
         notes.push(format!("cert.pem is not valid for {host}, so browsers refuse the web chat there"));
     }
     let total_bytes = (!founding.is_spread()).then_some(manifest.state_bytes + manifest.file_bytes);
-    let (progress, map) = (Progress { total_bytes, ..Progress::default() }, founding.map(config.partitions));
-    let (manifest, data_dir) = (&manifest, data_dir.as_path());
+    let progress = Progress { total_bytes, ..Progress::default() };
+    let map = founding.map(config.partitions);
+    let manifest = &manifest;
+    let data_dir = data_dir.as_path();
     let mut restorer = Restorer { repository, manifest, data_dir, founding, extent, map, patience, progress, report };
     let filled = restorer.conversations().and_then(|state| {
         notes.extend(restorer.files(&media, &listed)?);
@@ -169,7 +173,9 @@ fn memory(repository: &Repository, config: &Config, newest_ms: u64) -> Result<Me
         return Ok(Memory { data: rand::random(), ..Memory::default() });
     }
     let every_s = repository.policy()?.map_or(BackupSection::default().every_s, |policy| policy.every_s);
-    let (standing, url, since_ms) = (Standing::Restored, repository.url(), now_ms());
+    let standing = Standing::Restored;
+    let url = repository.url();
+    let since_ms = now_ms();
     let writer = Writer { standing, url, every_s, since_ms, newest_ms, ..Writer::default() };
     Ok(Memory { data: repository.header()?.data, writers: [(FIRST, writer)].into() })
 }
@@ -182,7 +188,8 @@ fn write_keys(
     manifest: &Manifest,
     (Placement { dir, host, .. }, config): (&Placement, &Config),
 ) -> Result<tls::Identity, BackupError> {
-    let (cert, key) = (dir.join(&config.tls_cert), dir.join(&config.tls_key));
+    let cert = dir.join(&config.tls_cert);
+    let key = dir.join(&config.tls_key);
     if config.rehearsal {
         tls::make_development_certificate(&cert, &key, host.as_deref()).map_err(BackupError::restore)?;
     } else {
@@ -228,7 +235,8 @@ impl Restorer<'_, '_> {
     /// Returns the snapshot that a state with this applied index comes from. No old node takes
     /// part, so the terms begin again.
     fn snapshot_at(&self, partition: PartitionId, index: u64) -> Install {
-        let (voters, learners) = (self.map.wanted(partition).collect(), self.map.learners(partition).collect());
+        let voters = self.map.wanted(partition).collect();
+        let learners = self.map.learners(partition).collect();
         Install { index, term: 1, conf_state: ConfState { voters, learners, ..ConfState::default() } }
     }
 
@@ -237,7 +245,8 @@ impl Restorer<'_, '_> {
     }
 
     fn conversations(&mut self) -> Result<StateDb, BackupError> {
-        let (repository, partitions) = (self.repository, &self.manifest.partitions);
+        let repository = self.repository;
+        let partitions = &self.manifest.partitions;
         let path = StoreFiles::of(self.data_dir, Store::Conversations).path();
         let state = StateDb::open(&path, &StateOptions::default()).map_err(BackupError::restore)?;
         for (partition, number) in partitions.iter().zip(1..) {
@@ -275,7 +284,8 @@ impl Restorer<'_, '_> {
         newest_ms: u64,
         notes: &mut Vec<String>,
     ) -> Result<u64, BackupError> {
-        let (repository, manifest) = (self.repository, self.manifest);
+        let repository = self.repository;
+        let manifest = self.manifest;
         "restoring the directory".clone_into(&mut self.progress.step);
         let path = StoreFiles::of(self.data_dir, Store::Directory).path();
         let mut database = DirectoryDb::open(&path).map_err(BackupError::restore)?;

@@ -211,7 +211,8 @@ impl Writer<'_, '_> {
 
     /// Returns a copy of the directory, and the avatars that it names.
     fn capture_directory(&mut self, stores: &Stores) -> Result<(DirectoryCopy, Vec<Listed>), BackupError> {
-        let (source, alone) = (self.source, self.request.alone);
+        let source = self.source;
+        let alone = self.request.alone;
         if let Some(reason) = stores.directory.damage().reason() {
             return Err(unreadable_directory(DirectoryError::Corrupt(reason.to_owned())));
         }
@@ -284,7 +285,9 @@ impl Writer<'_, '_> {
         if lacking.is_empty() {
             return Ok(Ok(()));
         }
-        let (mut whole, mut checked, mut last) = (digest::Context::new(&SHA256), Vec::new(), Vec::new());
+        let mut whole = digest::Context::new(&SHA256);
+        let mut checked = Vec::new();
+        let mut last = Vec::new();
         for piece in pieces(file) {
             last = match self.source.read(scope, file, piece.clone(), self.request.alone)? {
                 Ok(bytes) => bytes,

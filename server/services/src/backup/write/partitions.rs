@@ -26,7 +26,8 @@ impl Writer<'_, '_> {
         cutters: Vec<Cutter<'_>>,
         earlier: &Manifest,
     ) -> Result<(), BackupError> {
-        let (count, now_ms) = (self.manifest.partitions.len(), self.summary.time_ms);
+        let count = self.manifest.partitions.len();
+        let now_ms = self.summary.time_ms;
         for partition in own.iter().copied() {
             self.begin(format!("copying partition {partition} of {count}"));
             let mut cutting = self.cutting(partition, earlier, !cutters.is_empty());

@@ -172,7 +172,8 @@ impl Media {
         let mut offset = self.look(copy).await?.offset(file.size);
         // A request has a time limit, so a large file needs several.
         while offset < file.size {
-            let (begun, mut stream) = (offset, old.read(conversation, file.sha256, offset..file.size).await?);
+            let begun = offset;
+            let mut stream = old.read(conversation, file.sha256, offset..file.size).await?;
             while let Some(Ok(bytes)) = stream.next().await {
                 let next = offset + bytes.len() as u64;
                 self.0.pace.wait(bytes.len()).await;

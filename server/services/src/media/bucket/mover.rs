@@ -130,7 +130,8 @@ impl Mover<'_> {
     ) -> Result<(), MoveError> {
         let work: Vec<F> = items.into_iter().map(work).collect();
         let mut results = stream::iter(work).buffer_unordered(AT_ONCE);
-        let (mut outcome, mut failures) = (Ok(()), 0);
+        let mut outcome = Ok(());
+        let mut failures = 0;
         while let Some(result) = results.next().await {
             failures = if result.is_ok() { 0 } else { failures + 1 };
             if let Err(MoveError::Bucket(error)) = &result {
@@ -168,7 +169,8 @@ impl Mover<'_> {
     /// Copies a posted file if this node leads its partition, or queues the deletion of an object
     /// without a row.
     async fn follow_row(&self, (conversation, sha256): Name) -> Result<(), MoveError> {
-        let (media, scope) = (self.media, Scope::Conversation(conversation));
+        let media = self.media;
+        let scope = Scope::Conversation(conversation);
         match media.row(scope, sha256).await? {
             Some(file) if media.0.node.leader(media.partition(scope)) == Some(media.me()) => {
                 self.store(conversation, file).await?;
@@ -182,7 +184,8 @@ impl Mover<'_> {
     /// Deletes an object, unless its file was posted again. Each voter does this, so that the loss
     /// of one node leaves nothing behind.
     async fn delete(&self, (conversation, sha256): Name) -> Result<(), MoveError> {
-        let (media, scope) = (self.media, Scope::Conversation(conversation));
+        let media = self.media;
+        let scope = Scope::Conversation(conversation);
         // A replica that lags deletes nothing.
         media.0.node.catch_up(media.partition(scope)).await.map_err(MediaError::from)?;
         if media.row(scope, sha256).await?.is_some() {
@@ -198,7 +201,8 @@ impl Mover<'_> {
 
     /// Makes sure that the bucket has a file. Returns false if no node has an intact copy.
     async fn store(&self, conversation: ConversationId, file: FileRef) -> Result<bool, MoveError> {
-        let (media, scope) = (self.media, Scope::Conversation(conversation));
+        let media = self.media;
+        let scope = Scope::Conversation(conversation);
         if !self.bucket.objects.has(conversation, file).await? {
             // The repair tries again for a file that cannot be read now.
             let Ok(source) = media.read(scope, file, 0..file.size).await else { return Ok(false) };
@@ -220,7 +224,9 @@ impl Mover<'_> {
 
     /// Deletes the oldest files from the disk while it has more than `keep_local_mib`.
     async fn free_disk(&mut self) -> Result<(), MoveError> {
-        let (media, config, began) = (self.media, self.media.config(), Instant::now());
+        let media = self.media;
+        let config = self.media.config();
+        let began = Instant::now();
         let eviction = Eviction::new(media.0.disk.usage().1, config.keep_local_mib << 20, config.keep_local());
         if began < self.next_search {
             return Ok(());
@@ -236,7 +242,8 @@ impl Mover<'_> {
         self.next_search = began + began.elapsed() * REST_FACTOR;
         let this = &*self;
         self.each(eviction.into_files(), |(conversation, file)| async move {
-            let (scope, sha256) = (Scope::Conversation(conversation), file.sha256);
+            let scope = Scope::Conversation(conversation);
+            let sha256 = file.sha256;
             if media.row(scope, sha256).await? == Some(file) && this.store(conversation, file).await? {
                 media.change(scope, sha256, move |disk| disk.delete(scope, sha256)).await?;
             }
@@ -292,7 +299,8 @@ impl Mover<'_> {
 
     /// Queues the marked files that have no row any more.
     async fn walk_marks(&self) -> Result<(), MediaError> {
-        let (media, marks) = (self.media, self.bucket.marks.clone());
+        let media = self.media;
+        let marks = self.bucket.marks.clone();
         for shelf in media.on_disk(move |_| marks.shelves()).await? {
             for (conversation, sha256) in media.on_disk(move |_| Marks::on(&shelf)).await? {
                 let scope = Scope::Conversation(conversation);

@@ -129,7 +129,8 @@ fn client(section: &BucketSection, within: Duration) -> Result<Arc<dyn ObjectSto
 impl Objects {
     /// Creates the client, without a request. The error is advice for the operator.
     pub(in crate::media) fn open(section: &BucketSection) -> Result<Self, String> {
-        let (store, writer) = (client(section, REQUEST_WITHIN)?, client(section, WRITE_WITHIN)?);
+        let store = client(section, REQUEST_WITHIN)?;
+        let writer = client(section, WRITE_WITHIN)?;
         let (_, rest) = section.url.split_once("://").unwrap_or_default();
         let prefix = rest.split_once('/').map_or("", |(_, prefix)| prefix);
         Ok(Self { store, writer, prefix: Path::parse(prefix).map_err(|error| error.to_string())? })
@@ -204,7 +205,8 @@ struct Parts<S> {
 impl<E, S: Stream<Item = Result<Bytes, E>> + Unpin> Parts<S> {
     /// Returns the next part. It is empty at the end of the file.
     async fn next(&mut self) -> Result<PutPayload, ObjectError> {
-        let (mut chunks, mut length) = (Vec::new(), 0);
+        let mut chunks = Vec::new();
+        let mut length = 0;
         while length < PART {
             if self.rest.is_empty() {
                 let Some(chunk) = self.source.next().await else { break };
@@ -262,7 +264,8 @@ mod tests {
     #[tokio::test]
     async fn a_file_of_one_or_several_parts_is_stored_whole() {
         for length in [16, PART, PART + 1] {
-            let (objects, (file, bytes)) = (objects(), file(length));
+            let objects = objects();
+            let (file, bytes) = file(length);
             objects.put(CONVERSATION, file, chunks(&bytes)).await.unwrap();
             let read: Vec<Bytes> =
                 objects.read(CONVERSATION, file.sha256, 3..file.size).await.unwrap().try_collect().await.unwrap();
@@ -273,7 +276,8 @@ mod tests {
     #[tokio::test]
     async fn a_damaged_file_never_becomes_an_object() {
         for length in [16, PART + 1] {
-            let (objects, (file, bytes)) = (objects(), file(length));
+            let objects = objects();
+            let (file, bytes) = file(length);
             let mut damaged = bytes.to_vec();
             damaged[5] ^= 1;
             let put = objects.put(CONVERSATION, file, chunks(&damaged.into())).await;

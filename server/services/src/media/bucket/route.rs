@@ -51,7 +51,8 @@ struct Route {
 impl Route {
     /// Returns the client. After a reload, it is a new one.
     fn client(&self) -> object_store::Result<HttpClient> {
-        let (mut current, proxy) = (self.current.lock(), Proxy::installed());
+        let mut current = self.current.lock();
+        let proxy = Proxy::installed();
         if current.0.as_ref().map(Arc::as_ptr) != proxy.as_ref().map(Arc::as_ptr) {
             let client = build(&self.options, proxy.as_deref())?;
             *current = (proxy, client);

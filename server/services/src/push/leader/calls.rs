@@ -65,8 +65,11 @@ impl Leader {
     /// Queues a call. Returns false if there is no room for it.
     fn call(&mut self, looking: &Looking, call: LateCall, Ready { device, digest, job, left }: Ready) -> bool {
         let Ok(place) = self.places_of(call.bot).try_acquire_owned() else { return false };
-        let (sent, partition, epoch) = (looking.due.sent(bots::SERVICE), looking.partition, looking.epoch);
-        let (ended, news) = (self.ended.clone(), self.news.clone());
+        let sent = looking.due.sent(bots::SERVICE);
+        let partition = looking.partition;
+        let epoch = looking.epoch;
+        let ended = self.ended.clone();
+        let news = self.news.clone();
         let job = job.done(move |verdict| {
             drop(place);
             let gone = (verdict == Verdict::Gone).then_some((device, digest));
@@ -103,7 +106,8 @@ impl Leader {
             let of_partition = all.extract_if(.., |ended| ended.partition == partition);
             let mut part: Vec<_> = of_partition.take(late_calls::PER_COMMAND).collect();
             let added: Vec<_> = part.iter_mut().filter_map(|ended| ended.late.take()).collect();
-            let (node, ended) = (self.push.node.clone(), self.ended.clone());
+            let node = self.push.node.clone();
+            let ended = self.ended.clone();
             self.tasks.spawn(async move {
                 match node.run_in(partition, &ConversationCommand::LateCalls { added, ended: Vec::new() }).await {
                     Ok(ConversationOutcome::Done) => {}

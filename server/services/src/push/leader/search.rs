@@ -35,7 +35,8 @@ async fn among(
 ) -> Option<Vec<Unsettled>> {
     let mut found = Vec::new();
     for ids in recent.chunks(PAGE) {
-        let (ids, settled) = (ids.to_vec(), settled.clone());
+        let ids = ids.to_vec();
+        let settled = settled.clone();
         let page = push.node.read(move |state| read::unsettled_among(state, partition, &settled, &ids)).await;
         found.extend(logged(partition, page)?);
     }
@@ -43,7 +44,8 @@ async fn among(
 }
 
 async fn everywhere(push: &Push, partition: PartitionId, settled: Settled) -> Option<Vec<Unsettled>> {
-    let (mut found, mut from) = (Vec::new(), None);
+    let mut found = Vec::new();
+    let mut from = None;
     loop {
         let settled = settled.clone();
         let page = push.node.read(move |state| read::unsettled(state, partition, &settled, from, PAGE)).await;

@@ -16,7 +16,8 @@ impl Leader {
             return self.lead(partition);
         }
         self.epoch += 1;
-        let (epoch, node) = (self.epoch, self.push.node.clone());
+        let epoch = self.epoch;
+        let node = self.push.node.clone();
         self.taking_over.insert(partition, epoch);
         self.tasks.spawn(async move {
             // Without an answer the leader starts too: a repeated push is better than none.
@@ -35,8 +36,8 @@ impl Leader {
     /// A service without a settled id begins with the next message, and would miss those that
     /// arrive during a wait.
     fn has_settled_ids(&self, partition: PartitionId) -> bool {
-        let (known, services) =
-            (read::push_settled(self.push.node.state(), partition).unwrap_or_default(), self.services());
+        let known = read::push_settled(self.push.node.state(), partition).unwrap_or_default();
+        let services = self.services();
         !services.is_empty() && services.iter().all(|service| known.iter().any(|(id, _)| id == service))
     }
 }

@@ -118,7 +118,8 @@ impl Device {
         let is_told = || context.bug == Some(Bug::SyncedBeforeLastMessage) || self.process.look(Core::is_up_to_date);
         let Some(heads) = self.listing.heads.take_if(|_| self.listing.is_synced && is_told()) else { return };
         for listed in self.list().into_iter().filter(|listed| listed.role != Role::None.0) {
-            let (account, Listed { conversation, last, .. }) = (self.actor.account, listed);
+            let account = self.actor.account;
+            let Listed { conversation, last, .. } = listed;
             if let Some(&head) = heads.get(&conversation) {
                 context.record(Record::UpToDate { account, conversation, head, last });
             }

@@ -79,7 +79,8 @@ impl Device {
     ) {
         match (frame, self.stream.filter(|open| open.stream == stream)) {
             (ConversationUp::Open(open), _) if Some(open.conversation) == self.group => {
-                let (conversation, writer) = (open.conversation, open.writer);
+                let conversation = open.conversation;
+                let writer = open.writer;
                 self.stream = Some(GroupStream { session, stream, conversation, writer, confirming: None });
                 context.record(Record::Opened { client: self.id, after: open.after });
             }
@@ -100,7 +101,9 @@ impl Device {
     }
 
     fn record_post(&mut self, open: GroupStream, post: &Post, context: &mut ClientContext<'_>) {
-        let (GroupStream { conversation, writer, .. }, post_no, digest) = (open, post.post_no, digest(&post.body));
+        let GroupStream { conversation, writer, .. } = open;
+        let post_no = post.post_no;
+        let digest = digest(&post.body);
         if !self.handset.disk.has_synced(conversation, writer, post_no) {
             self.wrong(&format!("sent post {post_no} before its number was synced"), context);
         }
@@ -166,7 +169,8 @@ impl Device {
         mut bytes: Bytes,
         context: &mut ClientContext<'_>,
     ) {
-        let (client, conversation) = (self.id, open.conversation);
+        let client = self.id;
+        let conversation = open.conversation;
         self.heard_us = context.now_us;
         match frame {
             Some(ConversationDown::Event(event)) => {
@@ -182,7 +186,8 @@ impl Device {
             }
             Some(ConversationDown::Posted(posted)) => _ = self.acknowledged.insert((open.writer, posted.post_no)),
             Some(ConversationDown::Receipt(receipt)) => {
-                let (account, read) = (receipt.account, receipt.read);
+                let account = receipt.account;
+                let read = receipt.read;
                 let head = context.heads.get(&conversation).copied().unwrap_or_default();
                 context.record(Record::Receipt { client: Some(client), node: None, conversation, account, read, head });
             }
@@ -234,9 +239,12 @@ impl Device {
             Some(FetchDown::Unavailable(range)) => self.page.push((range.from, range.to, None)),
             Some(FetchDown::Closed(_)) => self.listing.fetch_refused(),
             Some(FetchDown::Page(_)) | None => {
-                let (page, before, at) = (std::mem::take(&mut self.page), self.cursor(), context.actions.len());
+                let page = std::mem::take(&mut self.page);
+                let before = self.cursor();
+                let at = context.actions.len();
                 self.notify_core(Event::Received { stream, bytes }, context);
-                let (client, appended) = (self.id, before.next()..=self.cursor());
+                let client = self.id;
+                let appended = before.next()..=self.cursor();
                 let records = page.into_iter().filter(|(_, to, _)| appended.contains(to)).map(|(from, to, message)| {
                     let withheld = Record::Withheld { client, from: from.max(before.next()), to };
                     ClientAction::Record(message.map_or(withheld, |message| Record::Inlined {

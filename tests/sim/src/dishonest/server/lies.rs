@@ -231,7 +231,8 @@ impl Server {
         if lost > head {
             return;
         }
-        let (keeps_epoch, is_named) = (self.rng.chance(500), self.rng.chance(700));
+        let keeps_epoch = self.rng.chance(500);
+        let is_named = self.rng.chance(700);
         self.notes.push(format!("the events from {lost} on are lost; same epoch: {keeps_epoch}, named: {is_named}"));
         self.fired.count(Fault::ClaimedRestore);
         if is_named {

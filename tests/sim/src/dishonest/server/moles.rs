@@ -92,7 +92,8 @@ impl Server {
 
     /// Lets a mole commit, or restart the group. It adds these devices.
     pub(super) fn mole_commits(&mut self, id: ConversationId, at: usize, add: &[Actor], lie: Fault) -> Checked {
-        let (previous, restarts) = (self.log(id).epoch, lie == Fault::OwnRestart);
+        let previous = self.log(id).epoch;
+        let restarts = lie == Fault::OwnRestart;
         let claim = |&Actor { account, device }: &Actor| {
             Some(Claimed { account, device, identity: None, package: self.package(device)? })
         };
@@ -126,7 +127,8 @@ impl Server {
         let event = Event { device: by.device, ..system(EventKind::Commit, by.account, record.info.encode_body()) };
         let entry = self.append(id, event, own.map(|(_, lie)| lie));
         entry.record = Some(record);
-        let (epoch, log) = (entry.event.message_id.0, self.log(id));
+        let epoch = entry.event.message_id.0;
+        let log = self.log(id);
         (log.epoch, log.is_current) = (epoch, true);
         // The commits that matter are those with a mole.
         let permille = if self.insider(id).is_some() { 400 } else { 100 };

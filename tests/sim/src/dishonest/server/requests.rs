@@ -147,7 +147,8 @@ impl Server {
 
     /// Adds one account, or removes that of the server. Users make no other changes.
     fn change_members(&mut self, actor: Actor, change: wire::ChangeMembers) -> Vec<u8> {
-        let (id, changed) = (change.conversation, wire::MembersChanged { changes: change.changes });
+        let id = change.conversation;
+        let changed = wire::MembersChanged { changes: change.changes };
         self.append(id, system(EventKind::MembersChanged, actor.account, changed.encode_body()), None);
         match changed.changes.iter().find(|change| change.role != Role::None) {
             Some(added) => self.add_member(id, added.account),
@@ -176,7 +177,8 @@ impl Server {
     }
 
     fn change_settings(&mut self, actor: Actor, change: wire::ChangeSettings) {
-        let (id, changed) = (change.conversation, wire::Settings { fields: change.changes });
+        let id = change.conversation;
+        let changed = wire::Settings { fields: change.changes };
         if self.tells(if changed.is_encrypted() { Fault::IgnoredSwitch } else { Fault::IgnoredTimer }, 500) {
             return;
         }
@@ -210,7 +212,8 @@ impl Server {
     }
 
     fn roster(&mut self, actor: Actor, id: ConversationId) -> Reply {
-        let (log, mut leaves) = (&self.logs[&id], Vec::new());
+        let log = &self.logs[&id];
+        let mut leaves = Vec::new();
         if !log.settings.is_encrypted() {
             return Err(ErrorCode::InvalidArgument);
         }

@@ -45,7 +45,8 @@ fn line(id: ConversationId, log: &Log, actor: Actor) -> Option<InboxLine> {
         return None;
     }
     let last = log.entries.last()?;
-    let ((kind, peer), mut settings) = (label(log, actor.account), log.settings.clone());
+    let (kind, peer) = label(log, actor.account);
+    let mut settings = log.settings.clone();
     if !log.is_called_encrypted() {
         settings.set(Setting::Encrypted.to_default());
     }
@@ -210,7 +211,8 @@ impl Server {
             return Some(opened.to_frame());
         }
         let Open { conversation: id, writer, .. } = *session.streams.get(&stream)?;
-        let (head, last_post_no) = (self.log(id).head(), self.log(id).last_post_no(writer));
+        let head = self.log(id).head();
+        let last_post_no = self.log(id).last_post_no(writer);
         match frame {
             ConversationUp::Confirm(_) => Some(Confirmed { head, last_post_no }.to_frame()),
             ConversationUp::Post(post) => {
@@ -250,7 +252,8 @@ impl Server {
                 }
             }
         };
-        let (log, mut frames) = (&self.logs[&conversation], Vec::new());
+        let log = &self.logs[&conversation];
+        let mut frames = Vec::new();
         let mut page = Page { conversation, first: Seq(0), last: Seq(0), head: log.head() };
         for entry in log.after(Seq(after)).iter().take_while(|entry| entry.event.seq.0 <= last) {
             (page.first, page.last) = (Seq(after + 1), entry.event.seq);

@@ -76,14 +76,16 @@ impl Edge {
 
 impl Running {
     pub(super) fn conversation_frames(&mut self, key: Key, sent: Frames, context: &mut Context<'_>) -> Served {
-        let (account, mut arrived) = (sent.actor.account, sent.frames.into_iter().map(Some).collect::<VecDeque<_>>());
+        let account = sent.actor.account;
+        let mut arrived = sent.frames.into_iter().map(Some).collect::<VecDeque<_>>();
         if let Some(stream) = self.edge.conversations.get_mut(&key) {
             stream.arrived.extend(arrived);
             return self.drive(key, context, |_, _| {});
         }
         let first = arrived.pop_front().flatten().ok_or("a stream begins without a frame")?;
         let opening = Opening::new(sent.actor, &Limits::default(), first)?.ok_or("an unknown frame")?;
-        let (query, id) = (opening.query(), opening.query().conversation);
+        let query = opening.query();
+        let id = opening.query().conversation;
         let live = self.edge.lives.get(&id).and_then(Weak::upgrade).unwrap_or_default();
         self.edge.lives.insert(id, Rc::downgrade(&live));
         let io = Io { key, id, account, live, unread: 0, confirmation: 0, awaits_turn: false, mark: Ticket::default() };
@@ -209,7 +211,8 @@ impl<'a, 'b> Shell<'a, 'b> {
 
     /// Carries out a step of the confirmation with this number, unless a newer one has begun.
     fn confirm_step(&mut self, confirmation: Confirmation, number: u64, step: Step) {
-        let (key, partition) = (self.io.key, self.node.shards.of_conversation(self.io.id));
+        let key = self.io.key;
+        let partition = self.node.shards.of_conversation(self.io.id);
         let again = move |shell: &mut Shell<'_, '_>| {
             shell.later(CONFIRM_EVERY_MS * 1_000, move |_, shell| shell.confirm_step(confirmation, number, step));
         };
@@ -305,7 +308,8 @@ impl Host for Shell<'_, '_> {
     }
 
     fn ask(&mut self, number: u64, question: Question) {
-        let (key, partition) = (self.io.key, self.node.shards.of_conversation(self.io.id));
+        let key = self.io.key;
+        let partition = self.node.shards.of_conversation(self.io.id);
         let digest = xxhash_rust::xxh3::xxh3_64(&question.post.body);
         let read = move |state: &StateView<'_>| question.read(state, partition).map(Ok);
         self.node.read(self.context, read, move |node, found, context| {
@@ -317,7 +321,9 @@ impl Host for Shell<'_, '_> {
     }
 
     fn propose(&mut self, command: &ConversationCommand) -> Result<Ticket, ErrorCode> {
-        let (key, partition, ticket) = (self.io.key, self.node.shards.of_conversation(self.io.id), Ticket::default());
+        let key = self.io.key;
+        let partition = self.node.shards.of_conversation(self.io.id);
+        let ticket = Ticket::default();
         let answer = ticket.clone();
         self.node.propose(partition, command.encode(), self.context, move |node, outcome, context| {
             answer.set(Some(match outcome {

@@ -74,7 +74,8 @@ impl Running {
         context: &mut Context<'_>,
         then: impl Then<Result<(View, T), ErrorCode>>,
     ) {
-        let (partition, again) = (self.shards.of_conversation(id), rows.clone());
+        let partition = self.shards.of_conversation(id);
+        let again = rows.clone();
         let read = move |state: &StateView<'_>| {
             let Some(view) = View::read(state, partition, id, account)? else { return Ok(Ok(None)) };
             Ok(Ok(Some(rows(state, partition, &view).map(|rows| (view, rows))?)))

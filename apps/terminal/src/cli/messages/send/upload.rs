@@ -154,7 +154,9 @@ impl Timeline {
 
     /// Shows the progress of a message until it is in the log or refused.
     async fn follow(&mut self, conversation: &Conversation, id: ItemId, patience: Limit) -> Result<Outcome, Failure> {
-        let (mut meter, mut progress, mut since) = (Meter::new("sending"), None, Instant::now());
+        let mut meter = Meter::new("sending");
+        let mut progress = None;
+        let mut since = Instant::now();
         let mut stalled = Box::pin(patience.passed(conversation.client()));
         loop {
             if let Some(outcome) = self.outcome(id) {
@@ -171,7 +173,8 @@ impl Timeline {
                 () = &mut stalled => None,
             };
             let Some(changed) = changed else {
-                let (seconds, problem) = (since.elapsed().as_secs(), problem(conversation.client()));
+                let seconds = since.elapsed().as_secs();
+                let problem = problem(conversation.client());
                 return Err(Failure::unreachable(format!("no progress for {seconds} s ({problem}): {AGAIN}")));
             };
             changed?;

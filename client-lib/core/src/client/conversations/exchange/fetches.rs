@@ -128,7 +128,8 @@ impl Fetches {
     }
 
     fn answered(&mut self, end: Result<message::Page, ErrorCode>) -> Option<Fetched> {
-        let (events, unavailable) = (std::mem::take(&mut self.events), std::mem::take(&mut self.unavailable));
+        let events = std::mem::take(&mut self.events);
+        let unavailable = std::mem::take(&mut self.unavailable);
         if !std::mem::take(&mut self.is_sent) {
             return None;
         }

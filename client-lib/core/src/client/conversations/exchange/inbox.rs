@@ -125,7 +125,8 @@ impl Inbox {
     }
 
     pub(super) fn advance(&mut self, io: &mut Io, connection: Option<ConnectionId>) {
-        let (Some(at_ms), Some(connection)) = (self.reopen_ms, connection) else { return };
+        let Some(at_ms) = self.reopen_ms else { return };
+        let Some(connection) = connection else { return };
         if io.now_ms() < at_ms {
             return io.wake_at(at_ms);
         }

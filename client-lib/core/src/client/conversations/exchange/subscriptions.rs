@@ -236,7 +236,8 @@ impl Subscriptions {
             return false;
         };
         let outbox = table.outbox(id);
-        let (mut is_misused, mut has_posted) = (false, false);
+        let mut is_misused = false;
+        let mut has_posted = false;
         let confirms = outbox.needs_confirmation();
         if confirms {
             is_misused |= machine.confirms().is_err();
@@ -325,7 +326,8 @@ impl Subscriptions {
         id: ConversationId,
         wait_ms: Option<u64>,
     ) -> Option<StreamId> {
-        let (now_ms, random) = (io.now_ms(), io.random());
+        let now_ms = io.now_ms();
+        let random = io.random();
         table.outbox(id).stream_lost();
         let subscription = self.all.get_mut(&id)?;
         subscription.backoff.session_ended(now_ms.saturating_sub(subscription.opened_at_ms));

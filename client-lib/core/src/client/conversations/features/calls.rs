@@ -102,7 +102,8 @@ impl Calls {
         }
         encryption::request_accepted(io, base, &asked, &response.body);
         take_answer(io, base, &asked, &response.body);
-        let (Asked { method, body, .. }, response) = (asked, response.body);
+        let Asked { method, body, .. } = asked;
+        let response = response.body;
         let Some(decision) = Decision::of(method, body, &response) else {
             return io.done_when_stored(call, Answer::Body(response));
         };
@@ -149,7 +150,8 @@ impl Calls {
 
 /// Returns whether the server has named another conversation than the one that it was to create.
 fn is_misdirected(base: &Base, asked: &Asked, body: &Bytes) -> bool {
-    let (me, request) = (base.table.me().account, asked.body.clone());
+    let me = base.table.me().account;
+    let request = asked.body.clone();
     let meant = match asked.method {
         Method::CreateDirect => CreateDirect::decode_body(request).ok().map(|it| ConversationId::direct(me, it.peer)),
         Method::CreateGroupWith => {

@@ -134,7 +134,8 @@ impl Deliveries {
         {
             return None;
         }
-        let (delivered, held) = (conv.transit.stored, conv.row.held);
+        let delivered = conv.transit.stored;
+        let held = conv.row.held;
         base.table.transit(id).reported = conv.transit.reported.max(delivered);
         self.due.remove(&id);
         // Events that could not be fetched wait for the next inbox entry.

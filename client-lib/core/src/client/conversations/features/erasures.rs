@@ -94,7 +94,8 @@ impl Erasures {
     fn ask(&mut self, io: &mut Io, base: &mut Base) {
         self.due.retain(|id, due| {
             let Some(row) = base.table.get(*id).map(|conv| &conv.row) else { return false };
-            let (progress, has_events) = (JournalProgress::of(row), row.held.cursor >= due.head);
+            let progress = JournalProgress::of(row);
+            let has_events = row.held.cursor >= due.head;
             // An earlier release has stored events, and has not erased all that they replace.
             if progress.is_behind() && has_events && progress.done >= due.unannounced.max(MessageId(1)) {
                 erasing::followed(&mut base.table, io, *id, progress.newest);
@@ -149,8 +150,9 @@ impl Erasures {
             return;
         }
         let Some(conv) = base.table.get(id) else { return };
-        let (cursor, is_encrypted, is_next) =
-            (conv.row.held.cursor, conv.is_encrypted(), JournalProgress::of(&conv.row).done == after);
+        let cursor = conv.row.held.cursor;
+        let is_encrypted = conv.is_encrypted();
+        let is_next = JournalProgress::of(&conv.row).done == after;
         let mut highest = Seq(0);
         for entry in page.erasures.iter() {
             if entry.kind == ErasureKind::Edited && entry.before <= cursor {

@@ -63,8 +63,8 @@ struct People {
 fn count(total: &mut Total, table: &Table, conv: &Conversation, wall_ms: u64) {
     let mut share = Share::default();
     if view::belongs(table, Filter::Unread, conv) {
-        let (messages, mentions) =
-            (conv.unread(table.me().account), mentions::unread_mentions(table, conv).len() as u64);
+        let messages = conv.unread(table.me().account);
+        let mentions = mentions::unread_mentions(table, conv).len() as u64;
         let notify = view::notify(&conv.row.notify, wall_ms);
         let is_unmuted = match notify.level {
             NotifyLevel::Muted => false,
@@ -107,7 +107,8 @@ impl Feeds {
     }
 
     pub(crate) fn open_list(&mut self, io: &Io, base: &mut Base, feed: FeedId, query: ConversationQuery) {
-        let (mut list, selection) = (List::new(query.limit), Selection::new(query));
+        let mut list = List::new(query.limit);
+        let selection = Selection::new(query);
         for conv in base.table.iter() {
             list.update(conv.row.id, selection.has(&base.table, conv).then(|| conv.rank()));
         }
@@ -370,7 +371,8 @@ impl Feeds {
             let Some(conv) = base.table.get(*id) else { continue };
             // The server counts an expired message until it erases it. Such a message leaves no
             // item that the app could mark.
-            let (row, held) = (&conv.row, conv.row.held);
+            let row = &conv.row;
+            let held = conv.row.held;
             let is_counted = row.server_count.unheld > Some(0) && held.is_up_to_date() && row.read < held.cursor;
             if is_counted && now_ms <= io.clock.confirmed_ms() && timeline.ends_by(row.read) {
                 base.table.mark_read(io, *id, held.cursor);

@@ -173,7 +173,8 @@ impl Files {
         }
         if !self.uploads.is_empty() {
             let nodes = session.and(nodes).map(Nodes::home_first).unwrap_or_default();
-            let (now_ms, random) = (io.now_ms(), io.random());
+            let now_ms = io.now_ms();
+            let random = io.random();
             self.uploads.set_patience(io.patience());
             let next_ms = self.uploads.advance(&nodes, token, now_ms, random);
             io.wake_at(next_ms.unwrap_or(u64::MAX));
@@ -258,7 +259,8 @@ impl Files {
             }
             stays
         });
-        let (mut ready, mut keeps_order) = (Vec::new(), false);
+        let mut ready = Vec::new();
+        let mut keeps_order = false;
         for item in base.table.get_or_add(id).outbox.uploadable() {
             if !may_upload {
                 break;
@@ -310,7 +312,8 @@ impl Files {
         result: Result<TransferAnswer, TransferFailure>,
         heartbeat_ms: Option<u64>,
     ) {
-        let (now_ms, random) = (io.now_ms(), io.random());
+        let now_ms = io.now_ms();
+        let random = io.random();
         // The answer to the piece may overtake that to the heartbeat behind it.
         if let Some(sent_ms) = heartbeat_ms {
             self.uploads.waited(sent_ms, now_ms);

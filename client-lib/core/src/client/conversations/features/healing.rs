@@ -76,9 +76,8 @@ impl Healing {
     /// Returns an inbox entry, unless it has to wait for the comparison of its conversation.
     pub(crate) fn unless_doubted(&mut self, io: &mut Io, base: &mut Base, line: InboxLine) -> Option<InboxLine> {
         let id = line.conversation;
-        let (Some(doubt), Some(conv)) = (base.exchange.doubts.get_mut(id), base.table.get(id)) else {
-            return Some(line);
-        };
+        let Some(doubt) = base.exchange.doubts.get_mut(id) else { return Some(line) };
+        let Some(conv) = base.table.get(id) else { return Some(line) };
         let head = KnownEvent { seq: line.head, message_id: line.last_message_id };
         let is_same = head == KnownEvent { seq: conv.row.held.head, message_id: conv.row.last_message_id }
             && conv.outbox.acknowledged().all(|posted| posted.message_id <= head.message_id);
@@ -136,7 +135,8 @@ impl Healing {
         if !base.table.opens(id) {
             return;
         }
-        let (common, now_ms) = (difference.common.map_or(Seq(0), |common| common.seq), base.exchange.time_ms(io));
+        let common = difference.common.map_or(Seq(0), |common| common.seq);
+        let now_ms = base.exchange.time_ms(io);
         let handle = |author| match self.handles.binary_search_by_key(&author, |(account, _)| *account) {
             Ok(at) => self.handles[at].1.clone(),
             Err(_) => base.table.profiles().info(author).handle,
@@ -188,7 +188,8 @@ fn next_comparison(io: &mut Io, base: &mut Base) -> Option<Comparison> {
         return None;
     };
     let is_refused = doubted.get(&id).is_some_and(|doubt| doubt.is_refused);
-    let (me, limit) = ((base.table.me().account, base.table.me().device), base.table.outbox_posts());
+    let me = (base.table.me().account, base.table.me().device);
+    let limit = base.table.outbox_posts();
     let conv = base.table.get_or_add(id);
     let held = conv.row.held;
     let last = conv.last.as_ref().filter(|last| last.seq > held.cursor || held.is_empty()).map(id_of);
@@ -208,7 +209,8 @@ fn heal(io: &mut Io, base: &mut Base, id: ConversationId, difference: &Differenc
     let common = difference.common.unwrap_or(KnownEvent { seq: Seq(0), message_id: MessageId(0) });
     keep_lost_posts(io, base, id, common.seq, difference);
     let row = &base.table.edit(id).row;
-    let (read, newest) = (row.read.min(common.seq), row.last_message_id);
+    let read = row.read.min(common.seq);
+    let newest = row.last_message_id;
     let has_lost = is_refused || difference.has_lost || row.held.cursor > common.seq;
     base.table.record(id, Changed::Healed { common: common.seq, was_refused: is_refused });
     if has_lost && base.table.opens(id) && common.seq > Seq(0) {
@@ -223,7 +225,8 @@ fn heal(io: &mut Io, base: &mut Base, id: ConversationId, difference: &Differenc
     (conv.row.read, conv.row.read_sent, conv.read_confirmed, conv.transit.fence) = (read, Seq(0), Seq(0), 0);
     conv.transit.was_requested = false;
     if difference.is_absent {
-        let (is_encrypted, row) = (conv.is_encrypted(), &mut conv.row);
+        let is_encrypted = conv.is_encrypted();
+        let row = &mut conv.row;
         // If lost messages keep it in the list, it keeps its rank.
         (row.role, row.member_count, row.last_message_id) = (Role::None, 0, newest);
         (row.flags, row.notify) = (Flags::default(), Preference::default());
@@ -251,7 +254,8 @@ fn keep_lost_posts(io: &mut Io, base: &mut Base, id: ConversationId, common: Seq
     base.table.edit(id).outbox.log_replaced(common, &difference.unstored, &mut effects);
     base.table.outbox_effects(io, id, effects);
     let row = &base.table.get_or_add(id).row;
-    let (mut drafts, mut text) = (row.drafts.clone(), row.draft.clone());
+    let mut drafts = row.drafts.clone();
+    let mut text = row.draft.clone();
     drafts.detach(&mut text, common);
     base.table.set_drafts(io, id, (drafts, text));
 }

@@ -86,7 +86,8 @@ async fn read_closed(mut load: Load, id: ConversationId, seq: Seq) {
     let base = &mut load.base;
     let Some(closed) = closed_last(base, id) else { return };
     let events = view::stored_events(&base.table, id, rows).unwrap_or_default();
-    let (Some(first), Some(newest)) = (events.first(), events.last()) else { return };
+    let Some(first) = events.first() else { return };
+    let Some(newest) = events.last() else { return };
     if first.seq == closed.seq
         && Protection::of(&first.event).is_encrypted()
         && base.table.get(id).is_some_and(|conv| conv.row.held.cursor == newest.seq)
@@ -117,7 +118,8 @@ impl LastMessages {
             return;
         }
         let at_ms = earlier.map_or(io.now_ms().max(*not_before_ms), |earlier| earlier.at_ms);
-        let (partition, newest) = (conv.row.partition, conv.row.last_message_id);
+        let partition = conv.row.partition;
+        let newest = conv.row.last_message_id;
         let at = wanted.partition_point(|other| other.newest > newest);
         wanted.insert(at, Wanted { conversation: id, partition, newest, seqs, at_ms });
     }
@@ -163,7 +165,8 @@ impl LastMessages {
         let mut is_done = true;
         for one in self.wanted.iter().take(SERVED) {
             let id = one.conversation;
-            let (Some(conv), Some(&seq)) = (base.table.get(id), one.seqs.first()) else { continue };
+            let Some(conv) = base.table.get(id) else { continue };
+            let Some(&seq) = one.seqs.first() else { continue };
             let held = conv.row.held;
             if one.at_ms > io.now_ms() {
                 io.wake_at(one.at_ms);
@@ -189,7 +192,8 @@ impl LastMessages {
     /// range, they no longer count as missing.
     pub(crate) fn take_from(&self, io: &mut Io, base: &mut Base, id: ConversationId, page: &[Event]) {
         let wanted = self.wanted.iter().find(|one| one.conversation == id && !base.exchange.doubts.has(id));
-        let (Some(wanted), Some(floor)) = (wanted, base.table.get(id).map(|conv| conv.row.held.floor)) else { return };
+        let Some(wanted) = wanted else { return };
+        let Some(floor) = base.table.get(id).map(|conv| conv.row.held.floor) else { return };
         for event in page.iter().filter(|event| event.seq <= floor && wanted.seqs.contains(&event.seq)) {
             base.table.take_last(io, id, event.clone());
             base.table.store_row(io, id);

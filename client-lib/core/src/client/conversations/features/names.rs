@@ -49,7 +49,8 @@ impl Names {
         asked: &Asked,
         response: Response,
     ) -> Result<(), Violation> {
-        let (code, profiles) = (response.code, base.table.profiles_mut());
+        let code = response.code;
+        let profiles = base.table.profiles_mut();
         let accounts = if asked.ticket == RequestTicket::Names { std::mem::take(&mut self.asked) } else { Vec::new() };
         match asked.ticket {
             RequestTicket::Watch if is_overload(code) => {

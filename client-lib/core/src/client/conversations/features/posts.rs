@@ -168,7 +168,8 @@ impl Posts {
         id: ConversationId,
         draft: Draft,
     ) {
-        let (seq, conv) = (draft.refers_to, base.table.get(id));
+        let seq = draft.refers_to;
+        let conv = base.table.get(id);
         let posts = conv.map(|conv| conv.outbox.pending()).unwrap_or_default();
         if let Some(post) = posts.iter().find(|post| post.seq == Some(seq)) {
             let edit = edit_of(base, post.draft, after_queued_edits(base, id, draft, post.tag));
@@ -295,7 +296,9 @@ pub(crate) fn mark_read(io: &mut Io, base: &mut Base, call: CallId, id: Conversa
 /// Deletes the account's reactions one by one, in place of an empty one. The server cannot see that
 /// a sealed reaction is empty, and would demand the right to react.
 fn delete_reactions(io: &mut Io, base: &mut Base, origin: Origin, message: &LoadedMessage, empty: Draft) {
-    let (id, me, mut effects) = (message.conversation, base.table.me().account, Effects::default());
+    let id = message.conversation;
+    let me = base.table.me().account;
+    let mut effects = Effects::default();
     let mut deletions = message.annotations(empty.kind, me).map(|seq| Draft::text(EventKind::Deletion, seq, ""));
     let last = deletions.next().unwrap_or(empty);
     for deletion in deletions {
@@ -390,7 +393,8 @@ fn reply_to_unposted(
     post: (LocalId, ItemId),
     mut reply: Draft,
 ) -> Result<Draft, Error> {
-    let (Pending { draft: message, tag, .. }, me) = (unposted(base, id, post)?, base.table.me().account);
+    let Pending { draft: message, tag, .. } = unposted(base, id, post)?;
+    let me = base.table.me().account;
     if message.kind != EventKind::Message || message.needs_upload() {
         return Err(being_sent());
     }

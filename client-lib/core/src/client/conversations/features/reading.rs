@@ -20,7 +20,8 @@ const LATER_REPLIES: usize = 24;
 
 /// Returns a seq before which nothing is unread, or `None` if nothing is unread at all.
 pub(crate) fn first_unread(base: &Base, conv: &Conversation, thread: Option<Seq>) -> Option<Seq> {
-    let (row, held) = (&conv.row, conv.row.held);
+    let row = &conv.row;
+    let held = conv.row.held;
     if let Some(root) = thread {
         return row.server_count.threads.iter().find(|one| one.thread == root).map(|one| one.seq);
     }
@@ -44,7 +45,8 @@ pub(crate) fn find_unread(
     if let Some((id, timeline)) = feeds.timeline(feed)
         && let Some(conv) = base.table.get(*id)
     {
-        let (held, first) = (conv.row.held, first_unread(base, conv, timeline.thread()));
+        let held = conv.row.held;
+        let first = first_unread(base, conv, timeline.thread());
         timeline.set_place(first.unwrap_or(held.head));
         timeline.set_unread_from(first);
         // After a failed jump, another device may have read everything.
@@ -90,7 +92,8 @@ pub(crate) fn mark_seen(
 
     let lacks_keys = base.table.opens(id) && base.table.keyring().is_some_and(|keyring| !keyring.has_keys());
     let is_legible = !conv.is_encrypted() || (base.table.opens(id) && !lacks_keys);
-    let (mut read, mut is_near_end) = (None, false);
+    let mut read = None;
+    let mut is_near_end = false;
     for feed in feeds.timelines(id) {
         let Some((_, timeline)) = feeds.timeline(feed) else { continue };
         if timeline.thread() != thread || !timeline.covers(last) {

@@ -245,7 +245,8 @@ impl Conversation {
         if !self.has_counts() {
             return 0;
         }
-        let (read, cursor) = (self.row.read, self.row.held.cursor);
+        let read = self.row.read;
+        let cursor = self.row.held.cursor;
         // The newest event may be known from the inbox although events before it are missing. If it
         // does not count as a message, it must not be counted among the missing ones.
         let is_none = |event: &Event| event.seq > read.max(cursor) && !unread::counts(event, me);

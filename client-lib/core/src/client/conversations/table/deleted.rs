@@ -35,7 +35,8 @@ pub(crate) fn drop_all(table: &mut Table, io: &mut Io, line: &InboxLine) {
     table.forget(io, id);
     table.set_standing(io, id, Standing::Normal);
     let conv = table.edit(id);
-    let (is_encrypted, ConversationRow { kind, peer, held, .. }) = (conv.is_encrypted(), &conv.row);
+    let is_encrypted = conv.is_encrypted();
+    let ConversationRow { kind, peer, held, .. } = &conv.row;
     conv.row = ConversationRow {
         partition: line.partition,
         kind: *kind,

@@ -36,7 +36,8 @@ impl Table {
         mut event: Event,
         session: Option<ConnectionId>,
     ) -> Next {
-        let (me, device) = (self.me.account, self.me.device);
+        let me = self.me.account;
+        let device = self.me.device;
         self.remember(id, &event);
         self.erase_author(io, id, &event);
         let Some(conv) = self.all.edit_known(id) else { return Next::Reopen };
@@ -141,9 +142,11 @@ impl Table {
     /// follow the cursor.
     pub(crate) fn take_last(&mut self, io: &mut Io, id: ConversationId, mut event: Event) {
         io.clock.redate(&mut event);
-        let (event, opens) = (witness::without_keys(self, id, event), self.opens(id));
+        let event = witness::without_keys(self, id, event);
+        let opens = self.opens(id);
         let Some(conv) = self.all.edit_known(id) else { return };
-        let (held, is_erased) = (conv.row.held, event.content_type == ContentType::Erased);
+        let held = conv.row.held;
+        let is_erased = event.content_type == ContentType::Erased;
         if (event.seq > held.cursor || event.seq <= held.floor || (opens && conv.last.is_none()))
             && conv.last.as_ref().is_none_or(|last| last.seq < event.seq || (last.seq == event.seq && is_erased))
             && is_in_timeline(&event)
@@ -177,7 +180,8 @@ impl Table {
             io.write(Change::Remove { conversation, from: *seq, to: *seq });
         }
         for run in merged.events.chunk_by(|event, next| event.seq.next() == next.seq) {
-            let (from, to) = (run[0].seq, run[run.len() - 1].seq);
+            let from = run[0].seq;
+            let to = run[run.len() - 1].seq;
             expiring::cancel(self, conversation, from..=to);
             io.write(Change::Remove { conversation, from, to });
         }
@@ -207,7 +211,8 @@ impl Table {
     }
 
     fn import_event(&mut self, io: &mut Io, id: ConversationId, event: &Event) {
-        let (encoded, me) = (self.store_event(io, id, event), self.me.account);
+        let encoded = self.store_event(io, id, event);
+        let me = self.me.account;
         let conv = self.all.edit(id);
         if let Some(erasure) = Erasure::of(event)
             && event.kind.adds_text()
@@ -235,7 +240,8 @@ impl Table {
 
     /// Writes an event to the store. Returns its bytes.
     fn store_event(&mut self, io: &mut Io, conversation: ConversationId, event: &Event) -> Bytes {
-        let (encoded, refers_to) = (Bytes::from(event.encode_body()), timeline::target(event));
+        let encoded = Bytes::from(event.encode_body());
+        let refers_to = timeline::target(event);
         io.write(Change::Event { conversation, seq: event.seq, refers_to, encoded: encoded.clone() });
         expiring::schedule(self, io, conversation, event);
         lost::change(self, io, conversation, |lost| lost.event(event));
@@ -277,9 +283,11 @@ impl Table {
     /// keeps the others: the device could not open them again.
     pub(crate) fn truncate(&mut self, io: &mut Io, id: ConversationId, common: KnownEvent) {
         let Some(conv) = self.all.edit_known(id) else { return };
-        let (held, last) = (&mut conv.row.held, common.seq);
+        let held = &mut conv.row.held;
+        let last = common.seq;
         let known = if last <= held.cursor { Some(common) } else { held.known };
-        let (floor, cursor) = (held.floor.min(last), held.cursor.min(last));
+        let floor = held.floor.min(last);
+        let cursor = held.cursor.min(last);
         *held = Held { floor, cursor, head: last, known, epoch: held.epoch + 1 };
         (conv.transit.stored, conv.transit.reported, conv.listed) = (conv.transit.stored.min(cursor), Seq(0), Seq(0));
         (conv.row.last_message_id, conv.row.server_count) = (common.message_id, ServerCount::default());

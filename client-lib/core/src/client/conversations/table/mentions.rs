@@ -95,7 +95,8 @@ pub(crate) fn rewritten(table: &Table, old: &Draft, mut new: Draft) -> Draft {
         new.state.unresolved = None;
         return Draft { mentions: Vec::new(), ..new };
     }
-    let (formatted, kept) = (old.extensions.is_formatted(), beside_text(table, old));
+    let formatted = old.extensions.is_formatted();
+    let kept = beside_text(table, old);
     resolved(
         table,
         new,

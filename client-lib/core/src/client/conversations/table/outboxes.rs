@@ -116,7 +116,8 @@ impl Table {
         // A retry gets a verdict of its own.
         draft.state.moderation = None;
         draft.set_lifetime(at_ms, self.get(id).and_then(timer::seconds));
-        let (local, mut effects) = (LocalId(self.last_local + 1), Effects::default());
+        let local = LocalId(self.last_local + 1);
+        let mut effects = Effects::default();
         let conv = self.all.untracked(id);
         if conv.is_dropped() {
             return Err(Error::NotFound("this conversation: it was deleted, or withdrawn from you".to_owned()));
@@ -170,7 +171,8 @@ impl Table {
         local: LocalId,
         draft: Draft,
     ) -> bool {
-        let (conv, mut effects) = (self.all.untracked(id), Effects::default());
+        let conv = self.all.untracked(id);
+        let mut effects = Effects::default();
         if !conv.outbox.rewrite(local, draft, &mut effects) {
             return false;
         }
@@ -218,7 +220,8 @@ impl Table {
 
     /// Gives the result of its uploads to a waiting post.
     pub(crate) fn end_wait(&mut self, io: &mut Io, id: ConversationId, local: LocalId, result: Result<(), ErrorCode>) {
-        let (newest, mut effects) = (self.next_local(), Effects::default());
+        let newest = self.next_local();
+        let mut effects = Effects::default();
         let conv = self.all.edit(id);
         match result {
             Ok(()) => conv.outbox.uploaded(local, newest, &mut effects),

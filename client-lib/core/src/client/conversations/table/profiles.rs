@@ -240,8 +240,8 @@ impl Profiles {
     /// Stores a result of a search for people. It is no whole profile, so it makes no name fresh.
     pub(crate) fn store_found(&mut self, io: &mut Io, info: AccountInfo) {
         let account = info.account;
-        let (fresh_until_ms, is_wanted) =
-            (self.fresh_until_ms.get(&account).copied(), self.nameless.contains(&account));
+        let fresh_until_ms = self.fresh_until_ms.get(&account).copied();
+        let is_wanted = self.nameless.contains(&account);
         self.store_name(io, info);
         self.fresh_until_ms.insert(account, fresh_until_ms.unwrap_or(0));
         if is_wanted {
@@ -387,7 +387,8 @@ impl Profiles {
 
     /// Removes each status at its end.
     pub(crate) fn end_statuses(&mut self, io: &mut Io) {
-        let (before, wall_ms) = (self.statuses.len(), io.wall_ms());
+        let before = self.statuses.len();
+        let wall_ms = io.wall_ms();
         self.statuses.retain(|_, status| !status.has_ended(wall_ms));
         if self.statuses.len() < before {
             io.act(Action::PresenceUpdated);

@@ -197,7 +197,8 @@ impl Table {
 
     /// Chooses where the range of a new conversation begins.
     pub(super) fn choose_start(&mut self, id: ConversationId) {
-        let (events, opens) = (self.initial_events, self.opens(id));
+        let events = self.initial_events;
+        let opens = self.opens(id);
         let conv = self.all.untracked(id);
         if conv.may_start_anywhere() && !opens {
             conv.row.held.start_near_head(events);

@@ -40,7 +40,8 @@ impl Table {
         opened: &Opened,
         session: Option<ConnectionId>,
     ) -> Next {
-        let (opens, events) = (self.opens(id), self.initial_events);
+        let opens = self.opens(id);
+        let events = self.initial_events;
         let Some(conv) = self.all.edit_known(id) else { return Next::Reopen };
         conv.row.held.raise_head(opened.head);
         if conv.may_start_anywhere() && !opens && opened.head.0 > events.saturating_mul(2) {

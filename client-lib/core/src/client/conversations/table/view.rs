@@ -70,7 +70,8 @@ pub(crate) fn belongs(table: &Table, filter: Filter, conv: &Conversation) -> boo
 }
 
 pub(crate) fn summary(table: &Table, conv: &Conversation, wall_ms: u64) -> ConversationSummary {
-    let (row, me) = (&conv.row, table.me.account);
+    let row = &conv.row;
+    let me = table.me.account;
     let peer = (row.peer.0 > 0).then(|| table.profiles.info(row.peer));
     let last = conv.shown_last().map(|event| shown(table, row.id, timeline::line(event, me)));
     let unread_mentions = mentions::unread_mentions(table, conv);

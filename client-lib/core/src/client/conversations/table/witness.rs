@@ -82,7 +82,9 @@ impl SeenProtection {
     }
 
     fn opened(&mut self, event: &Event, is_unverified: bool) {
-        let (author, is_edit, runs) = (event.author, event.kind == EventKind::Edit, &mut self.unverified.0);
+        let author = event.author;
+        let is_edit = event.kind == EventKind::Edit;
+        let runs = &mut self.unverified.0;
         let open = runs.iter_mut().find(|run| run.is_open && run.author == author && run.to < event.seq);
         let open = if is_edit { None } else { open };
         match open {
@@ -95,7 +97,8 @@ impl SeenProtection {
             None => {}
         }
         if runs.len() > RUNS {
-            let (UnverifiedRun { from, to, .. }, next) = (runs.remove(0), runs[0]);
+            let UnverifiedRun { from, to, .. } = runs.remove(0);
+            let next = runs[0];
             runs[0] =
                 UnverifiedRun { author: AccountId(0), from: from.min(next.from), to: to.max(next.to), is_open: false };
         }

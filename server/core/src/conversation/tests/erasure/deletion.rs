@@ -45,8 +45,10 @@ fn text(setting: Setting, text: &str) -> Field {
 
 /// Returns a group with the word "secret" wherever a text fits. Seq 2 has a file.
 fn furnished(members: u64, messages: u64) -> (World, ConversationId) {
-    let (mut world, [owner, former, invited]) = (World::raised(), cast());
-    let (title, first) = ("secret".to_owned(), vec![(former.account, Role::Member)]);
+    let mut world = World::raised();
+    let [owner, former, invited] = cast();
+    let title = "secret".to_owned();
+    let first = vec![(former.account, Role::Member)];
     let id =
         found(&world.run(ConversationCommand::CreateGroup { actor: owner, nonce: [1; 16], title, members: first }));
     posted(world.send(id, owner, &with_files(1, &[1])));
@@ -74,7 +76,8 @@ fn has_secret(world: &World) -> bool {
 
 #[test]
 fn rove_8_9_1_nobody_reads_or_changes_a_group_while_it_is_erased() {
-    let ((mut world, conversation), [owner, _, invited]) = (furnished(600, 0), cast());
+    let (mut world, conversation) = furnished(600, 0);
+    let [owner, _, invited] = cast();
     assert!(world.may_download(conversation, owner, 2, 1));
     assert_eq!(world.run(delete(conversation)), DONE);
     assert!(has_secret(&world) && world.member(conversation, owner).unwrap().is_member(), "the erasure has not ended");
@@ -146,7 +149,8 @@ fn rove_8_9_3_limited_steps_erase_everything_also_across_restarts() {
 
 #[test]
 fn each_use_of_a_deleted_key_gets_a_new_id_in_the_same_shard() {
-    let (mut world, mut ids) = (World::raised(), Vec::<ConversationId>::new());
+    let mut world = World::raised();
+    let mut ids = Vec::<ConversationId>::new();
     for _ in 0..3 {
         let id = put(&mut world);
         assert!(ids.iter().all(|old| *old != id && old.shard() == id.shard()));
@@ -172,7 +176,9 @@ fn a_take_over_keeps_the_counts_and_can_be_repeated() {
 #[test]
 fn a_take_over_spares_keys_back_ends_and_direct_conversations() {
     let mut world = World::with_leaves();
-    let (encrypted, direct, ride) = (world.encrypted_group(), world.direct(alice(), bob()), put(&mut world));
+    let encrypted = world.encrypted_group();
+    let direct = world.direct(alice(), bob());
+    let ride = put(&mut world);
     assert_eq!(world.run(take_over(encrypted, carol(), &[])), failed(ErrorCode::Forbidden));
     assert_eq!(world.run(take_over(encrypted, bob(), &[alice()])), DONE);
     assert_eq!(world.entry(&[take_over(direct, carol(), &[]), delete(direct)]), vec![failed(ErrorCode::NotFound); 2]);

@@ -24,7 +24,8 @@ fn journal_head(world: &World, id: ConversationId, who: Actor) -> JournalHead {
 
 /// Follows a journal from its beginning to the end that the inbox entry names.
 pub(super) fn told(world: &World, id: ConversationId, who: Actor) -> Vec<String> {
-    let (mut after, mut all) = (MessageId(0), Vec::new());
+    let mut after = MessageId(0);
+    let mut all = Vec::new();
     while after < journal_head(world, id, who).newest {
         let found = read::erasures(&world.store, |_| PARTITION, who.account, &[JournalCursor::new(id, after)]);
         let page = found.unwrap().pages.into_vec().remove(0);

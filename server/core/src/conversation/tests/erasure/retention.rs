@@ -26,7 +26,9 @@ impl World {
 
     /// Purges the partition. Returns what the steps have found, and the size of each command.
     pub(crate) fn purge(&mut self, before_ms: u64) -> (PurgeCount, Vec<usize>) {
-        let (mut found, mut sizes, mut after) = (PurgeCount::default(), Vec::new(), None);
+        let mut found = PurgeCount::default();
+        let mut sizes = Vec::new();
+        let mut after = None;
         loop {
             let step = purge_step(&self.store, PARTITION, before_ms, after).unwrap();
             found += step.found;
@@ -122,7 +124,8 @@ fn rove_8_6_5_a_message_expires_with_edits_reactions_and_files() {
 
 #[test]
 fn an_import_skips_expired_messages_and_limits_the_others() {
-    let (mut world, id) = (World::new(), channel([]).conversation());
+    let mut world = World::new();
+    let id = channel([]).conversation();
     world.now_ms = 100_000;
     world.raise();
     let outcome = world.run(limited(60, &command(channel([39, 40, 41].map(old)))));
@@ -147,14 +150,16 @@ fn rove_8_6_6_a_purge_erases_old_messages_with_all_their_parts() {
     posted(world.send(id, bob(), &with_files(5, &[2])));
     posted(world.post(id, alice(), &about(3, EventKind::Reaction, 8)));
     world.set(alice(), id, &[Setting::Pin.to(&Seq(2)), Setting::Pin.to(&Seq(8))]);
-    let (events, row) = (world.events(id), world.conversation(id));
+    let events = world.events(id);
+    let row = world.conversation(id);
     assert_eq!(world.member(id, alice()).unwrap().mentions.len(), 1);
 
     let found = PurgeCount { messages: 1, reactions: 1, files: 2, file_bytes: 300, kept: 2 };
     assert_eq!(world.purge(before_ms).0, found);
     assert!(world.effects.contains(&Effect::Purged) && world.effects.contains(&Effect::Erased { conversation: id }));
     assert_eq!((world.with_text(id), world.held(), world.used(bob())), (vec![7, 8, 9], vec![2], 200));
-    let (after, changed) = (world.events(id), world.conversation(id));
+    let after = world.events(id);
+    let changed = world.conversation(id);
     assert_eq!((&after[0], &after[6..]), (&events[0], &events[6..]));
     for stub in &after[1..3] {
         assert_eq!((stub.content_type, stub.extensions.expires_s()), (ContentType::Erased, Some(1)));
@@ -195,7 +200,8 @@ fn a_purge_finds_the_edits_of_the_first_apply_version() {
 #[test]
 fn a_purge_has_bounded_steps_and_can_begin_again() {
     let mut world = World::raised();
-    let (direct, group) = (world.direct(alice(), bob()), world.group(alice(), &[(bob(), Role::Member)]));
+    let direct = world.direct(alice(), bob());
+    let group = world.group(alice(), &[(bob(), Role::Member)]);
     for no in 1..=STEP_EVENTS {
         world.say(direct, alice(), no, "short");
         world.say(group, alice(), no, "short");

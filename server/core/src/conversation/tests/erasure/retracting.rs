@@ -58,7 +58,8 @@ fn rove_6_8_12_an_edit_leaves_the_files_and_the_previews_of_its_links() {
         [(2, "see https://a.example", vec![1, 2], "b.example"), (3, "no", vec![1], "example")]
     {
         posted(world.post(id, alice(), &with(edit(no, 2, &[1, 2, 3]), caption)));
-        let (message, all) = (world.events(id).remove(1), texts(&world, id).concat());
+        let message = world.events(id).remove(1);
+        let all = texts(&world, id).concat();
         assert!(message.content_type == ContentType::Files && message.extensions.has(PostExtension::Replaced));
         assert!(all.contains(caption) && !all.contains("4711") && !all.contains(gone), "{all}");
         assert_eq!((message.extensions.files().unwrap().len(), world.held()), (held.len(), held));

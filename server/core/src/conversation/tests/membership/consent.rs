@@ -30,7 +30,8 @@ fn block(world: &mut World, actor: Actor, peer: Actor, blocked: bool) -> Convers
 
 /// Returns the seqs that an account sees of a conversation.
 fn seen(world: &World, id: ConversationId, actor: Actor) -> Vec<(u64, u64)> {
-    let (row, member) = (world.conversation(id), world.member(id, actor).unwrap());
+    let row = world.conversation(id);
+    let member = world.member(id, actor).unwrap();
     read::visible(&member, member.end(row.head)).into_iter().map(|(first, last)| (first.0, last.0)).collect()
 }
 
@@ -131,14 +132,16 @@ fn rove_6_11_6_messages_during_a_block_stay_hidden() {
     world.say(id, alice(), 2, "insult");
     world.say(id, alice(), 3, "insult");
     assert_eq!(seen(&world, id, bob()), [(1, 2)]);
-    let (row, member) = (world.conversation(id), world.member(id, bob()).unwrap());
+    let row = world.conversation(id);
+    let member = world.member(id, bob()).unwrap();
     assert_eq!((row.unread(bob().account, &member), row.is_blocked_by(bob().account)), (0, true));
     assert_eq!(world.post(id, bob(), &message(1, "no")), refused_permanently(1, ErrorCode::Forbidden));
 
     assert_eq!(block(&mut world, bob(), alice(), false), DONE);
     world.say(id, alice(), 4, "sorry");
     assert_eq!(seen(&world, id, bob()), [(1, 2), (5, 5)]);
-    let (row, member) = (world.conversation(id), world.member(id, bob()).unwrap());
+    let row = world.conversation(id);
+    let member = world.member(id, bob()).unwrap();
     assert_eq!(row.unread(bob().account, &member), 2, "the messages before and after the block");
     assert_eq!(seen(&world, id, alice()), [(1, 5)], "alice notices nothing");
     assert_eq!(world.replay(3).1.state_hash(), world.machine.state_hash());

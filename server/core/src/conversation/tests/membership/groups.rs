@@ -107,7 +107,8 @@ fn a_change_of_members_appends_an_event_and_updates_rows() {
         matches!(&world.effects[..], [Effect::Event { .. }, Effect::Members { changes: reported, .. }] if *reported == changes)
     );
 
-    let (bob, carol) = (world.member(id, bob()).unwrap(), world.member(id, carol()).unwrap());
+    let bob = world.member(id, bob()).unwrap();
+    let carol = world.member(id, carol()).unwrap();
     assert_eq!((bob.role, bob.joined, bob.left), (Role::None, Seq(1), Some(Seq(3))));
     assert_eq!((carol.role, carol.joined, carol.left, carol.read), (Role::Member, Seq(3), None, Seq(2)));
 }

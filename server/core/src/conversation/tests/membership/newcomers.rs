@@ -178,7 +178,8 @@ impl Model {
     /// Adds the event of the last command, if it has made one.
     fn follow(&mut self, world: &World, id: ConversationId) {
         let Some(event) = world.events(id).pop().filter(|event| event.seq.0 > self.head) else { return };
-        let (seq, shared_before) = (event.seq.0, self.shares);
+        let seq = event.seq.0;
+        let shared_before = self.shares;
         assert_eq!(seq, std::mem::replace(&mut self.head, seq) + 1);
         let changed = event.extensions.changed_settings().filter(|changed| changed.get(Setting::History).is_some());
         self.shares = changed.map_or(self.shares, |changed| changed.shares_history());
@@ -230,10 +231,12 @@ proptest! {
     ) {
         let mut world = World::raised();
         let id = found(&world.run(if shares { shared(create()) } else { create() }));
-        let (mut model, mut no) = (Model { shares, ..Model::default() }, 0);
+        let mut model = Model { shares, ..Model::default() };
+        let mut no = 0;
         model.follow(&world, id);
         for (step, who, flag) in steps {
-            let (who, conversation) = (person(who), id);
+            let who = person(who);
+            let conversation = id;
             let add = change_command(alice(), id, &[(who, Role::Member)]);
             let command = match step {
                 0 | 1 => Err(rule(flag)),
@@ -300,7 +303,8 @@ fn rove_8_2_4_a_preview_is_refused_like_a_join() {
 
 /// Returns the root, the last seq and the number of unread replies of each followed thread.
 fn followed(world: &World, who: Actor, blocked: &[AccountId], budget: usize) -> Vec<(u64, u64, u32)> {
-    let (mut all, mut from) = (Vec::new(), None);
+    let mut all = Vec::new();
+    let mut from = None;
     loop {
         let mut search = ThreadSearch::new(who.account, blocked.to_vec(), budget);
         let next = search.partition(&world.store, PARTITION, from).unwrap();
@@ -336,7 +340,8 @@ fn rove_8_4_4_the_list_has_the_followed_threads_with_any_budget() {
         assert_eq!(followed(&world, alice(), &[], budget), [(2, 8, 2), (2, 3, 0), (3, 5, 1)], "{budget}");
     }
     assert_eq!(followed(&world, alice(), &[carol().account], 1_000)[0], (2, 7, 1));
-    let (account, conversation) = (alice().account, id);
+    let account = alice().account;
+    let conversation = id;
     world.run(ConversationCommand::MarkThread { conversation, account, thread: Seq(2), read: Seq(7), follow: None });
     world.run(ConversationCommand::MarkThread {
         conversation,

@@ -72,14 +72,19 @@ impl Group {
     }
 
     fn mark_thread(&mut self, who: Actor, root: u64, read: u64, follow: Option<bool>) {
-        let (conversation, account, thread, read) = (self.id, who.account, Seq(root), Seq(read));
+        let conversation = self.id;
+        let account = who.account;
+        let thread = Seq(root);
+        let read = Seq(read);
         self.world.run(ConversationCommand::MarkThread { conversation, account, thread, read, follow });
     }
 
     /// Returns the number of unread messages and the seqs of the unread mentions.
     fn counts(&self, who: Actor, blocked: &[AccountId]) -> (u64, Vec<u64>) {
-        let (store, position) = (&self.world.store, (PARTITION, self.id));
-        let (row, member) = (self.world.conversation(self.id), self.world.member(self.id, who).unwrap());
+        let store = &self.world.store;
+        let position = (PARTITION, self.id);
+        let row = self.world.conversation(self.id);
+        let member = self.world.member(self.id, who).unwrap();
         let unread = read::unread(store, position, &row, (who.account, &member), blocked).unwrap();
         let has_blocked = |other: AccountId| blocked.contains(&other);
         let mentions = read::wanted_mentions(store, position, &row, (who.account, &member), &has_blocked).unwrap();
@@ -128,7 +133,8 @@ fn the_count_reads_no_more_rows_once_the_erased_messages_are_read() {
     group.post(alice(), deletion(seq));
     group.post(alice(), text(&[]));
     group.read(bob(), seq);
-    let (row, member) = (group.world.conversation(group.id), group.world.member(group.id, bob()).unwrap());
+    let row = group.world.conversation(group.id);
+    let member = group.world.member(group.id, bob()).unwrap();
     assert_eq!(read::unread(&Untouched, (PARTITION, group.id), &row, (bob().account, &member), &[]), Ok(1));
 }
 
@@ -139,7 +145,8 @@ fn a_former_member_has_no_counts_and_sets_preferences() {
     group.world.change(bob(), group.id, &[(bob(), Role::None)]);
     group.post(alice(), text(&[]));
     assert_eq!(group.counts(bob(), &[]).0, 0);
-    let (conversation, preferences) = (group.id, vec![RowField { id: 2, value: vec![3] }]);
+    let conversation = group.id;
+    let preferences = vec![RowField { id: 2, value: vec![3] }];
     let set = |account| ConversationCommand::SetPreferences { conversation, account, preferences: preferences.clone() };
     assert_eq!(group.world.run(set(bob().account)), ConversationOutcome::Done);
     assert_eq!(group.world.member(group.id, bob()).unwrap().preferences, preferences);
@@ -151,7 +158,8 @@ fn a_former_member_has_no_counts_and_sets_preferences() {
 #[test]
 fn rove_6_8_9_an_edit_replaces_the_mentions_of_an_unread_message() {
     let mut group = Group::new();
-    let (first, second) = (group.post(alice(), text(&[2])), group.post(alice(), text(&[3])));
+    let first = group.post(alice(), text(&[2]));
+    let second = group.post(alice(), text(&[3]));
     group.read(dave(), first);
     for _ in 0..2 {
         group.post(alice(), edit(first, &[3, 3, 4]));
@@ -255,7 +263,8 @@ struct Model {
 
 impl Model {
     fn act(&mut self, who: u64, back: u64, act: Act) {
-        let (group, actor) = (&mut self.group, person(who));
+        let group = &mut self.group;
+        let actor = person(who);
         let head = group.world.conversation(group.id).head.0;
         let target = head.saturating_sub(back);
         match act {

@@ -53,7 +53,8 @@ impl Story {
     }
 
     fn act(&mut self, actor: Actor, act: Act) {
-        let (world, id) = (&mut self.world, self.id);
+        let world = &mut self.world;
+        let id = self.id;
         match act {
             Act::Post { kind, back, mention } => {
                 let no = *self.posts.entry(actor.device).and_modify(|no| *no += 1).or_insert(1);
@@ -77,7 +78,8 @@ impl Story {
 
     /// Checks the mentions, and returns by how much the number of unread messages is too high.
     fn surplus(&self, who: Actor) -> u64 {
-        let (row, member) = (self.world.conversation(self.id), self.world.member(self.id, who).unwrap());
+        let row = self.world.conversation(self.id);
+        let member = self.world.member(self.id, who).unwrap();
         if !member.is_member() || row.is_blocked_by(who.account) {
             return 0;
         }

@@ -63,7 +63,8 @@ fn rove_8_4_2_a_late_mark_keeps_a_newer_reply_unread() {
     posted(world.post(id, carol(), &reply(1, 3)));
     world.run(ConversationCommand::MarkRead { conversation: id, account: alice().account, read: Seq(4) });
     assert_eq!(mentions(&world, id, alice()), [3]);
-    let (row, member) = (world.conversation(id), world.member(id, alice()).unwrap());
+    let row = world.conversation(id);
+    let member = world.member(id, alice()).unwrap();
     let blocks_bob = |other| other == bob().account;
     let wanted = read::wanted_mentions(&world.store, (PARTITION, id), &row, (alice().account, &member), &blocks_bob);
     assert_eq!(wanted.unwrap()[0].seq, Seq(4));
@@ -128,7 +129,8 @@ fn a_declined_request_leaves_no_unread_thread() {
         &Post { mentions: vec![AccountRef { account: alice().account }].into(), ..reply(2, 2) },
     ));
     world.run(ConversationCommand::Answer { actor: alice(), conversation: id, accept: false });
-    let (row, member) = (world.conversation(id), world.member(id, alice()).unwrap());
+    let row = world.conversation(id);
+    let member = world.member(id, alice()).unwrap();
     assert_eq!(
         read::wanted_mentions(&world.store, (PARTITION, id), &row, (alice().account, &member), &|_| false),
         Ok(vec![])
@@ -251,9 +253,11 @@ proptest! {
         acts in prop::collection::vec((1..4u64, 0..12u8, 0..5u64, 1..6u64), 1..32),
         (first, after, limit) in (2..6u64, 0..9u64, 1..12usize),
     ) {
-        let ((mut world, id), mut model) = (group(), Model::default());
+        let (mut world, id) = group();
+        let mut model = Model::default();
         for (who, act, back, other) in acts {
-            let (who, head) = (person(who), world.conversation(id).head.0);
+            let who = person(who);
+            let head = world.conversation(id).head.0;
             let at = head.saturating_sub(back);
             let no = read::last_post_no(&world.store, PARTITION, id, writer_of(who)).unwrap().0 + 1;
             let mentions = vec![AccountRef { account: AccountId(other) }].into();
@@ -280,7 +284,8 @@ proptest! {
         }
         let log = world.events(id);
         let related = log.iter().filter(|event| event.seq.0 > after && belongs_to(&log, event, first..=first + 2));
-        let (messages, within) = ((Seq(first), Seq(first + 2)), (Seq(after), Seq(99)));
+        let messages = (Seq(first), Seq(first + 2));
+        let within = (Seq(after), Seq(99));
         let found = read::related(&world.store, (PARTITION, id), messages, within, limit).unwrap();
         prop_assert_eq!(found, related.map(|event| event.seq).take(limit).collect::<Vec<_>>());
         prop_assert_eq!(world.replay(usize::MAX).0.rows(), world.store.rows());

@@ -39,7 +39,8 @@ fn draw(number: usize, lifetime_ms: u64) -> ([u8; 32], NewToken, NewToken) {
 impl World {
     /// Exchanges a token as a node does that has applied the version `known`.
     fn refresh(&mut self, bytes: &[u8], known: u16, number: usize, lifetime_ms: u64) -> Result<Vec<u8>, ErrorCode> {
-        let (old, (secret, access, refresh)) = (RefreshToken::parse(bytes).unwrap(), draw(number, lifetime_ms));
+        let old = RefreshToken::parse(bytes).unwrap();
+        let (secret, access, refresh) = draw(number, lifetime_ms);
         let presented = old.presented();
         let command = if known < WITH_FAMILY_ROWS {
             DirectoryCommand::RotateRefresh { presented: presented.token, access, refresh }
@@ -161,11 +162,13 @@ impl Model {
     }
 
     fn begin_family(&mut self, device: DeviceId) {
-        let (number, lifetime_ms) = (self.issued.len(), self.lifetime_ms());
+        let number = self.issued.len();
+        let lifetime_ms = self.lifetime_ms();
         let outcome = self.oracle.begin_family(device, number, lifetime_ms);
         assert_eq!(self.tested.begin_family(device, number, lifetime_ms), outcome);
         if matches!(outcome, DirectoryOutcome::SignedIn { .. }) {
-            let (expires_ms, bytes) = (self.oracle.now_ms + lifetime_ms, draw(number, 0).0.to_vec());
+            let expires_ms = self.oracle.now_ms + lifetime_ms;
+            let bytes = draw(number, 0).0.to_vec();
             let is_old = self.is_old();
             self.issued.push(Issued { device, family: number, parent: number, expires_ms, is_old, bytes });
         } else {
@@ -175,8 +178,11 @@ impl Model {
     }
 
     fn present(&mut self, parent: usize, case: &'static str) {
-        let (old, number, lifetime_ms) = (self.issued[parent].clone(), self.issued.len(), self.lifetime_ms());
-        let (now, was_alive) = (self.oracle.now_ms, self.is_alive(parent));
+        let old = self.issued[parent].clone();
+        let number = self.issued.len();
+        let lifetime_ms = self.lifetime_ms();
+        let now = self.oracle.now_ms;
+        let was_alive = self.is_alive(parent);
         let is_known = presented(&old.bytes).is_known(&self.tested.rows, now).unwrap();
         // A node may not yet have applied the raise. It then knows only plain tokens.
         let lags = old.bytes.len() == 32 && self.rng.below(3) == 0;
@@ -219,7 +225,8 @@ impl Model {
     }
 
     fn check(&self) {
-        let (rows, mut kept) = (&self.tested.rows, BTreeMap::<_, BTreeSet<_>>::new());
+        let rows = &self.tested.rows;
+        let mut kept = BTreeMap::<_, BTreeSet<_>>::new();
         for (number, issued) in self.issued.iter().enumerate() {
             let access = format!("access {number}");
             assert_eq!(self.tested.has_access(&access), self.oracle.has_access(&access), "{access}");
@@ -271,7 +278,8 @@ fn with_three_tokens() -> (World, [Vec<u8>; 3]) {
 #[test]
 fn a_reader_of_the_directory_cannot_prolong_a_stolen_token() {
     let (mut world, [.., newest]) = with_three_tokens();
-    let (Presented { family, token, .. }, device) = (presented(&newest), world.rows.device(PHONE).unwrap().unwrap());
+    let Presented { family, token, .. } = presented(&newest);
+    let device = world.rows.device(PHONE).unwrap().unwrap();
     let seal = Seal::new(&device, &family, &token, u64::MAX);
     let prolonged = RefreshToken::parse(&newest).unwrap().successor(&draw(2, 0).0, seal);
     world.now_ms += DAY_MS;

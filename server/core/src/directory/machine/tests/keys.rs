@@ -88,7 +88,8 @@ fn one_time_packages_are_handed_out_once_and_then_the_last_resort() {
 fn an_old_batch_or_another_identity_changes_nothing() {
     let mut world = World::with_keys();
     world.put_keys(OWN, &keys(1, 5));
-    let (mut other, mut wrong_reset) = (keys(1, 6), keys(1, 6));
+    let mut other = keys(1, 6);
+    let mut wrong_reset = keys(1, 6);
     (other.identity, wrong_reset.identity, wrong_reset.replaces) = ([2; 32], [2; 32], Some([3; 32]));
     let before = world.rows.leaf(PHONE).unwrap();
     for put in [keys(1, 4), keys(2, 5), other, wrong_reset] {
@@ -124,7 +125,8 @@ fn other_accounts_see_only_the_identity() {
 fn a_ninth_leaf_needs_a_reset_which_removes_all_others() {
     let mut world = World::with_keys();
     let others: Vec<_> = (2..=8).map(|leaf| world.with_leaf(leaf)).collect();
-    let (ninth, mut put) = (actor(&world.log_in("ninth", None)), keys(9, 1));
+    let ninth = actor(&world.log_in("ninth", None));
+    let mut put = keys(9, 1);
     assert_eq!(world.put_keys(ninth, &put), DirectoryOutcome::Failed(ErrorCode::LimitExceeded));
     assert!(matches!(world.put_keys(OWN, &keys(10, 2)), DirectoryOutcome::Gated { .. }), "a leaf can be replaced");
     (put.identity, put.replaces) = ([2; 32], Some(IDENTITY));
@@ -138,7 +140,8 @@ fn a_ninth_leaf_needs_a_reset_which_removes_all_others() {
 #[test]
 fn bots_and_revoked_devices_get_no_leaf() {
     let mut world = World::with_keys();
-    let (handle, name) = (Handle::parse("echo").unwrap(), String::new());
+    let handle = Handle::parse("echo").unwrap();
+    let name = String::new();
     let bot = actor(&world.run(&DirectoryCommand::CreateBot { handle, name, token: token("bot") }));
     assert_eq!(world.put_keys(bot, &keys(1, 1)), DirectoryOutcome::Failed(ErrorCode::Forbidden));
     world.run(&DirectoryCommand::RevokeDevice { actor: OWN, device: PHONE });
@@ -201,7 +204,8 @@ fn every_end_of_a_device_removes_its_leaf_but_not_the_identity() {
 #[test]
 fn a_leaf_without_new_packages_is_removed_but_not_by_one_wrong_time() {
     let mut world = World::with_keys();
-    let (laptop, start_ms) = (world.with_leaf(2), world.now_ms);
+    let laptop = world.with_leaf(2);
+    let start_ms = world.now_ms;
     for after_ms in [9 * limits::LEAF_MS, limits::LEAF_MS, limits::LEAF_MS] {
         world.now_ms = start_ms + after_ms;
         assert_eq!(world.deliver(), []);

@@ -16,7 +16,8 @@ fn world() -> (World, DeviceId) {
 }
 
 fn change(verified: &str, log_out_others: bool) -> DirectoryCommand {
-    let (verified, password_hash) = (verified.to_owned(), "new hash".to_owned());
+    let verified = verified.to_owned();
+    let password_hash = "new hash".to_owned();
     DirectoryCommand::ChangePassword { actor: ACTOR, verified, password_hash, log_out_others }
 }
 
@@ -106,7 +107,8 @@ fn rove_7_10_3_the_recovery_codes_of_a_thief_end_with_the_password() {
         NewCode { code: token("of the operator"), purpose: CodePurpose::Reset, account: ALICE, lifetime_ms: 9_000 };
     for rescue in [change("hash of alice", true), reset("of the operator")] {
         let (mut world, _) = world();
-        let (verified, codes) = ("hash of alice".to_owned(), vec![token("of the thief")]);
+        let verified = "hash of alice".to_owned();
+        let codes = vec![token("of the thief")];
         world.run(&DirectoryCommand::SetRecoveryCodes { actor: ACTOR, verified, codes });
         world.run(&DirectoryCommand::AddCodes { codes: vec![code] });
         world.run(&rescue);

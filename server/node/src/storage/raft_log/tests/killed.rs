@@ -59,7 +59,8 @@ fn live(dir: &Path, life: u64) -> Vec<String> {
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
     let mut printed: Vec<String> = Vec::new();
     // Every other run ends right after a purge has begun, the others at some entry.
-    let (mut begun, purges) = (0, 2 + life % 5);
+    let mut begun = 0;
+    let purges = 2 + life % 5;
     for line in lines.by_ref() {
         begun += u64::from(line == BEGINS);
         let enough =
@@ -78,7 +79,9 @@ fn live(dir: &Path, life: u64) -> Vec<String> {
 #[test]
 fn a_kill_during_a_purge_loses_and_revives_no_entry() {
     let dir = tempfile::tempdir().unwrap();
-    let (mut in_purges, mut acknowledged, mut truncated) = (0, 0, 0);
+    let mut in_purges = 0;
+    let mut acknowledged = 0;
+    let mut truncated = 0;
     for life in 0..LIVES {
         let printed = live(dir.path(), life);
         in_purges +=

@@ -37,7 +37,8 @@ impl Model {
             let kept = rng.random_range(self.committed()..=self.entries.len());
             self.entries.truncate(kept);
         }
-        let (first, term) = (self.last() + 1, self.hard_state.term.max(1));
+        let first = self.last() + 1;
+        let term = self.hard_state.term.max(1);
         let bytes = rng.random_range(0..2_000);
         let entry =
             |index| LogEntry { index, term, data: vec![term.to_be_bytes()[7]; bytes].into(), ..LogEntry::default() };
@@ -83,7 +84,8 @@ fn after_random_operations_the_log_equals_the_model() {
         for step in 0..STEPS {
             let busy = if rng.random_ratio(1, 8) { PARTITIONS } else { 2 };
             let number = rng.random_range(0..busy);
-            let (partition, model) = (PartitionId(number), &mut models[usize::from(number)]);
+            let partition = PartitionId(number);
+            let model = &mut models[usize::from(number)];
             let mut changes = LogWrite::default();
             match rng.random_range(0..100) {
                 0..70 => changes.persist(partition, &model.append(&mut rng)).unwrap(),

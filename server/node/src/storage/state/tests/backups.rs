@@ -30,7 +30,8 @@ struct Repository {
 impl Repository {
     /// Returns a state with rows, and its first backup.
     fn of_new(path: &Path) -> (StateDb, Self) {
-        let (db, mut repository) = (open(path), Self::default());
+        let db = open(path);
+        let mut repository = Self::default();
         (0..ROWS).for_each(|row| put(&db, row, 0));
         assert!(repository.back_up(&db).is_full);
         (db, repository)
@@ -65,11 +66,13 @@ impl Repository {
 
 #[test]
 fn a_backup_has_the_writes_that_race_with_its_snapshot() {
-    let (dir, ends) = (tempfile::tempdir().unwrap(), AtomicBool::new(false));
+    let dir = tempfile::tempdir().unwrap();
+    let ends = AtomicBool::new(false);
     let (db, mut repository) = Repository::of_new(dir.path());
     let (permit, permits) = std::sync::mpsc::sync_channel(0);
     std::thread::scope(|scope| {
-        let (db, ends) = (&db, &ends);
+        let db = &db;
+        let ends = &ends;
         scope.spawn(move || {
             // Short bursts: with many writes, each chunk would be read anyway.
             for (burst, ()) in (1..).zip(permits) {

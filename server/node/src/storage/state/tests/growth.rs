@@ -86,7 +86,8 @@ fn head_rows_are_read_from_the_files_once_until_a_snapshot() {
     set_perf_stats(PerfStatsLevel::EnableCount);
     // Returns the members, and whether RocksDB has searched for them.
     let members = || {
-        let (mut counts, mut found) = (PerfContext::default(), Vec::new());
+        let mut counts = PerfContext::default();
+        let mut found = Vec::new();
         counts.reset();
         let mut add = |_: &[u8], value: &[u8]| {
             found.push(value[0]);
@@ -237,7 +238,8 @@ fn the_scrubber_finds_old_values_at_every_place_of_a_step() {
     for (number, is_deleted) in [(0, false), (64, false), (65, true), (128, true), (199, true), (198, false), (1, true)]
     {
         // A reader makes the compaction keep the old value in the file of the new one.
-        let (reader, mut batch) = (db.snapshot(), WriteBatch::default());
+        let reader = db.snapshot();
+        let mut batch = WriteBatch::default();
         if is_deleted {
             batch.delete(key(number));
         } else {
@@ -279,7 +281,8 @@ fn the_scrubber_continues_at_its_position_after_a_restart() {
     });
     assert!(stopped == Ok(false) && is_on_disk(&db, &texts[600]));
     drop(db);
-    let (db, mut steps) = (open(directory.path()), 0);
+    let db = open(directory.path());
+    let mut steps = 0;
     let finished = db.scrub_in_steps(&positions[7], STEP, |_| {
         steps += 1;
         true

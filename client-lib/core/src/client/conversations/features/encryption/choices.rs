@@ -133,8 +133,10 @@ pub(super) fn event_shown(io: &mut Io, base: &mut Base, id: ConversationId, even
         base.table.keyring_mut()?.change_newcomers(id, |newcomers| newcomers.follow(me, event));
     }
     if event.kind == EventKind::SettingsChanged {
-        let (changes, conv) = (event.extensions.changed_settings()?, base.table.get(id)?);
-        let (is_direct, before) = (conv.row.kind == ConversationKind::Direct, timer::seconds(conv).unwrap_or(0));
+        let changes = event.extensions.changed_settings()?;
+        let conv = base.table.get(id)?;
+        let is_direct = conv.row.kind == ConversationKind::Direct;
+        let before = timer::seconds(conv).unwrap_or(0);
         let may_switch = base.exchange.session().is_some() && base.table.keyring().is_some_and(Keyring::has_keys);
         if changes.is_encrypted() && is_direct && may_switch {
             switch(io, base, id);

@@ -159,7 +159,8 @@ impl Encryption {
     }
 
     pub(super) fn advance_keys(&mut self, io: &mut Io, base: &mut Base) {
-        let (writer, now_ms) = (base.table.writer(), io.now_ms());
+        let writer = base.table.writer();
+        let now_ms = io.now_ms();
         if let Some(keyring) = base.table.keyring_mut().filter(|keyring| keyring.needs_leaf(writer)) {
             keyring.new_leaf(writer, secret(io));
             self.works.clear();
@@ -247,7 +248,8 @@ impl Encryption {
     }
 
     fn compare_keys(&mut self, io: &mut Io, base: &mut Base, keys: &AccountKeys) {
-        let (writer, now_ms) = (base.table.writer(), base.exchange.time_ms(io));
+        let writer = base.table.writer();
+        let now_ms = base.exchange.time_ms(io);
         let mut calls = std::mem::take(&mut self.keys.calls);
         let Some(keyring) = base.table.keyring_mut() else { return };
         calls.retain_mut(|(call, _, wish)| {
@@ -278,7 +280,8 @@ impl Encryption {
     }
 
     fn keys_checked(&mut self, io: &mut Io, base: &mut Base) {
-        let (status, now_ms) = (base.table.encryption_status(), base.exchange.time_ms(io));
+        let status = base.table.encryption_status();
+        let now_ms = base.exchange.time_ms(io);
         let every_ms = base.table.keyring().map_or(u64::MAX, |keyring| keyring.rules.check_every_ms);
         let keys = &mut self.keys;
         (keys.is_checked, keys.checked_ms, keys.forgets_after) = (true, now_ms, Some(now_ms));

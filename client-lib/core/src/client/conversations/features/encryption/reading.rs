@@ -54,7 +54,8 @@ impl Encryption {
             return Some(unreadable(&event, None));
         }
         base.exchange.correct_time(io, event.time_ms);
-        let (me, now_ms) = (base.table.me().account, base.exchange.time_ms(io));
+        let me = base.table.me().account;
+        let now_ms = base.exchange.time_ms(io);
         let is_own = event.author == me && event.content_type == ContentType::Mls;
         let own = if is_own { base.table.get(id).and_then(|conv| conv.outbox.plain_post_of(&event)) } else { None };
         let is_sender = own.is_some();

@@ -117,7 +117,8 @@ impl Encryption {
     }
 
     fn seal_posts(&mut self, io: &mut Io, base: &mut Base, feeds: &Feeds, loader: &mut Loader, id: ConversationId) {
-        let (now_ms, mut effects) = (base.exchange.time_ms(io), Effects::default());
+        let now_ms = base.exchange.time_ms(io);
+        let mut effects = Effects::default();
         // A wrong clock of the device must not pass for the server's.
         let server_ms = if base.exchange.session().is_some() { now_ms } else { io.clock.confirmed_ms() };
         base.table.outbox(id).number(&mut effects);
@@ -354,7 +355,8 @@ impl Encryption {
     }
 
     fn roster_page(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, pages: Option<Roster>, page: Roster) {
-        let (has_more, is_empty) = (page.has_more, page.leaves.is_empty());
+        let has_more = page.has_more;
+        let is_empty = page.leaves.is_empty();
         let roster = match pages {
             // The numbers are those of the first page, so no leaf is older than they.
             Some(mut roster) => {
@@ -374,7 +376,8 @@ impl Encryption {
     }
 
     fn roster_read(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, roster: Roster) {
-        let (Some(keyring), Some(conv)) = (base.table.keyring(), base.table.get(id)) else { return };
+        let Some(keyring) = base.table.keyring() else { return };
+        let Some(conv) = base.table.get(id) else { return };
         if keyring.epoch(id) != roster.epoch {
             let held = &mut base.table.edit(id).row.held;
             held.raise_head(roster.head);

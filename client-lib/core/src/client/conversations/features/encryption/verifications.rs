@@ -88,7 +88,8 @@ impl Sharing {
                 ask_for(base, Job::Verifications(number), &GetVerifications::new());
             }
             Step::Sealed(version, record) if is_checked => {
-                let (number, put) = (io.next_id(), PutVerifications::new(*version, record.clone()));
+                let number = io.next_id();
+                let put = PutVerifications::new(*version, record.clone());
                 self.step = Step::Putting(number);
                 ask_for(base, Job::Verifications(number), &put);
             }

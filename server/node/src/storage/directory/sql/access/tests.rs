@@ -215,7 +215,8 @@ fn check(commands: &[Command]) {
     let mut expected = original.all();
     expected.retain(|subject, _| backup.contains_key(subject));
     for (subject, record) in &mut expected {
-        let (AccessRecord::Account(new), AccessRecord::Account(old)) = (record, &backup[subject]) else { continue };
+        let AccessRecord::Account(new) = record else { continue };
+        let AccessRecord::Account(old) = &backup[subject] else { continue };
         new.devices.retain(|device| old.devices.iter().any(|old| old.device == device.device));
         for device in &mut new.devices {
             let old = old.devices.iter().find(|old| old.device == device.device).unwrap();
