@@ -44,7 +44,7 @@ use rove_client_core::first_page;
 use rove_client_core::storage::store::Loaded;
 use rove_client_core::types::{ClientStats, ConnectionState, ConversationSummary, PresenceMap, Version};
 
-/// Time-out for the network when the client closes. The goodbye needs one round trip; if it is
+/// Timeout for the network when the client closes. The goodbye needs one round trip; if it is
 /// lost, the session's lease expires.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -436,7 +436,7 @@ impl Client {
     }
 
     /// Returns when a wait for the server should end: after `base`, rounded up to 250 ms, or later
-    /// on a slow link. Race it against a call without a time-out, such as [`Client::synced`].
+    /// on a slow link. Race it against a call without a timeout, such as [`Client::synced`].
     pub async fn time_out(&self, base: Duration) {
         self.api().time_out(u64::try_from(base.as_millis()).unwrap_or(u64::MAX)).await;
     }

@@ -11,7 +11,7 @@ use crate::net::{Http, Network};
 use crate::system::random;
 use crate::{Error, ServerAddress};
 
-/// Time-out for the start of an answer. Hashing a password is slow on purpose, and slower on a
+/// Timeout for the start of an answer. Hashing a password is slow on purpose, and slower on a
 /// loaded server.
 const ANSWER_MS: u64 = 30_000;
 /// The further time for each byte of a request: half of a link with 16 kbit/s.
@@ -61,7 +61,7 @@ pub(crate) async fn once(
     }
 }
 
-/// `hang` replaces the time-outs for the start of the answer, and for each further part.
+/// `hang` replaces the timeouts for the start of the answer, and for each further part.
 async fn exchange(http: &mut Http, call: &HttpRequest, hang: Option<Duration>) -> Result<Bytes, Error> {
     let mut request = Request::builder().method(call.method).header(header::CONTENT_TYPE, call.content_type());
     if call.method == "POST" {

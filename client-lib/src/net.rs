@@ -13,10 +13,10 @@ mod certificate;
 mod handshake;
 mod http;
 mod keys;
-mod knock;
 mod lines;
 mod name;
 mod payload;
+mod probe;
 mod race;
 mod routes;
 mod tcp;
@@ -51,9 +51,9 @@ use crate::endpoint::{Endpoint, check_permission};
 use crate::proxy::proxy_for;
 use crate::{Error, ServerAddress, SharedEndpoint, Trust};
 
-/// The wait for the answer to a knock, after which a handshake begins anyway: a balancer may drop
-/// knocks. It covers a round trip of 3 s behind the packets of a handshake with a dead node.
-const KNOCK_WAIT: Duration = Duration::from_secs(8);
+/// The wait for the answer to a probe, after which a handshake begins anyway: a balancer may drop
+/// probes. It covers a round trip of 3 s behind the packets of a handshake with a dead node.
+const PROBE_WAIT: Duration = Duration::from_secs(8);
 /// The longest pause between two checks whether a handshake is confirmed: a short round trip.
 const CONFIRMED_POLL: Duration = Duration::from_millis(32);
 const H3: &[u8] = b"h3";
@@ -210,10 +210,10 @@ impl Network {
         self.endpoint.lock().clone().ok_or_else(is_paused)
     }
 
-    /// Closes the socket when all connections are drained, or after `patience`.
-    pub(crate) async fn pause(&self, patience: Duration) {
+    /// Closes the socket when all connections are drained, or after `time_limit`.
+    pub(crate) async fn pause(&self, time_limit: Duration) {
         self.lines.drop_all();
-        _ = timeout(patience, self.wait_idle()).await;
+        _ = timeout(time_limit, self.wait_idle()).await;
         if !self.shared {
             *self.endpoint.lock() = None;
         }
@@ -365,7 +365,7 @@ impl Quic<'_> {
     }
 
     /// Both ends repeat their first packets several times before a slow link answers, which costs
-    /// about 10 kB in each direction. So the later attempts of a race begin with a knock.
+    /// about 10 kB in each direction. So the later attempts of a race begin with a probe.
     async fn attempt(
         &self,
         address: SocketAddr,
@@ -376,14 +376,14 @@ impl Quic<'_> {
         let mut turn = None;
         let mut reach_ms = REACH_MS;
         if !race.is_first_quic() {
-            match timeout(KNOCK_WAIT, knock::twice(address)).await {
+            match timeout(PROBE_WAIT, probe::twice(address)).await {
                 Ok(Ok(())) => {
                     race.report(Step::Reached);
                     turn = Some(race.turn(began.elapsed()).await);
                 }
                 // The handshake may still pass: a socket of the app may have another route.
                 Ok(Err(_)) => {}
-                Err(_) => reach_ms -= 1_000 * KNOCK_WAIT.as_secs(),
+                Err(_) => reach_ms -= 1_000 * PROBE_WAIT.as_secs(),
             }
         }
         let failed = |error| {

@@ -17,7 +17,7 @@ use crate::{Client, Error, Options, Trust};
 use rove_client_core::client::Command;
 use rove_client_core::types::{AccountInfo, Carrier};
 
-/// The most nodes in one race. Each costs a knock, and more would fill a slow link.
+/// The most nodes in one race. Each costs a probe, and more would fill a slow link.
 const RACING_NODES: usize = 3;
 
 /// An event of [`Notifications`].

@@ -139,7 +139,7 @@ impl Phone {
     }
 
     /// Returns what a log-out would lose, like [`Client::prepare_log_out`]. If the device was
-    /// logged out, the log-in of another account loses the same.
+    /// logged out, the login of another account loses the same.
     pub async fn prepare_log_out(&self) -> Result<Loss, Error> {
         let hold = Hold::new(&self.shared, Task::Call);
         if let Some(client) = hold.client_for_log_out().await? {

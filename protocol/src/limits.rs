@@ -174,7 +174,7 @@ pub const DATA_TYPE: usize = 64;
 pub const DATA_DEPTH: usize = 32;
 /// Length of the JSON of a signal. With the longest type, its frame fits into a [`DATAGRAM`].
 pub const SIGNAL: usize = 1_000;
-/// Length of the id that a back end has for an account.
+/// Length of the id that a backend has for an account.
 pub const USER_ID: usize = 128;
 /// Profiles that fit into a frame with the longest texts and user ids.
 pub const PROFILES_WITH_IDS: usize = 40;

@@ -410,7 +410,7 @@ registry! {
         Bot = 0x02,
         /// The account has an avatar. The value is the first 8 bytes of its SHA-256.
         Avatar = 0x04,
-        /// The id that the app's back end has for the account: UTF-8.
+        /// The id that the app's backend has for the account: UTF-8.
         UserId = 0x06,
     }
 }

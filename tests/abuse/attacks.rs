@@ -108,7 +108,7 @@ impl Attack {
             Self::Bodies | Self::Idle => &["tcp_connections_per_network"],
             Self::Strangers => &["calls", "unknown_accounts"],
             Self::Posts => &["posts", "posted_data"],
-            // A log-in counts as failed until its password is checked.
+            // A login counts as failed until its password is checked.
             Self::LogIns | Self::Guesses => &["failed_log_ins_per_network"],
             Self::Silence | Self::Openings | Self::Metrics | Self::Document => &[],
         }

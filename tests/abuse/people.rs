@@ -18,12 +18,12 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use crate::tls::{self, Tls};
 
 const PEOPLE: usize = 10;
-/// Log-ins of a person during one attack. Those of all attacks stay below the limit of 30.
+/// Logins of a person during one attack. Those of all attacks stay below the limit of 30.
 const LOG_INS: u32 = 2;
 /// The time between two messages of a person, or between two health checks.
 const PAUSE: Duration = Duration::from_millis(200);
 /// After this time, a call counts as failed. Much longer than any call on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The calls in some time: how long each took, and why others failed.
 #[derive(Debug, Default)]
@@ -102,13 +102,13 @@ async fn timed<T, E: Display>(
     call: impl Future<Output = Result<T, E>>,
 ) -> Option<T> {
     let began = Instant::now();
-    let why = match timeout(PATIENCE, call).await {
+    let why = match timeout(TIMEOUT, call).await {
         Ok(Ok(answer)) => {
             took.push(began.elapsed());
             return Some(answer);
         }
         Ok(Err(error)) => error.to_string(),
-        Err(_) => format!("no answer within {PATIENCE:?}"),
+        Err(_) => format!("no answer within {TIMEOUT:?}"),
     };
     failed.push(format!("{what}: {why}"));
     None

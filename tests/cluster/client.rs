@@ -42,7 +42,7 @@ const MAX_QUEUED: usize = limits::UNANSWERED_POSTS + 16;
 /// How far the time of a post may be ahead of the true time.
 const CLOCK_BOUND: Duration = Duration::from_secs(2);
 /// The silence after which a client that waits for an answer tries another node.
-const PATIENCE: Duration = Duration::from_secs(3);
+const TIMEOUT: Duration = Duration::from_secs(3);
 /// The longest time between two attempts to connect.
 const RETRY_MS: u64 = 150;
 
@@ -162,7 +162,7 @@ impl Client {
     /// Returns whether the client is at another node although its own one is available.
     ///
     /// The load should be on all nodes when a fault begins, as it is with many clients. Otherwise a
-    /// test would measure the patience of clients that happen to be at the killed node.
+    /// test would measure the timeout of clients that happen to be at the killed node.
     fn may_go_home(&self) -> bool {
         let home = self.home % NODES.len();
         self.at % NODES.len() != home && self.world.watch.of(NODES[home]).is_some()
@@ -239,7 +239,7 @@ impl Client {
                     }
                     let behind = self.held.cursor < self.world.recorder.known(self.conversation);
                     let waits = self.outbox.in_flight() > 0 || (self.phase() == Phase::Finish && behind);
-                    if waits && quiet_since.elapsed() > PATIENCE {
+                    if waits && quiet_since.elapsed() > TIMEOUT {
                         return Err("the node is silent".into());
                     }
                     if deadline.borrow().is_some_and(|deadline| Instant::now() > deadline) {
@@ -299,7 +299,7 @@ impl Client {
                 });
             }
             let sending = stream.send.write(post.to_frame().into());
-            timeout(PATIENCE, sending)
+            timeout(TIMEOUT, sending)
                 .await
                 .map_err(|_| "the stream accepts no bytes")?
                 .map_err(Lost::from_read_error)?;
@@ -431,9 +431,8 @@ pub(crate) async fn full_read(
     let mut messages = Vec::new();
     let mut end = head;
     while messages.last().is_none_or(|(seq, _)| *seq < end) {
-        let next = timeout(PATIENCE, stream.frames.next())
-            .await
-            .map_err(|_| format!("the node is silent before seq {end}"))?;
+        let next =
+            timeout(TIMEOUT, stream.frames.next()).await.map_err(|_| format!("the node is silent before seq {end}"))?;
         let frame = next.map_err(Lost::from_read_error)?.ok_or("the stream ended")?;
         match ConversationDown::decode(frame).map_err(Lost::from_read_error)? {
             // The log may contain events that no client has received yet.

@@ -10,7 +10,7 @@ use rove_kit::relay::Rule;
 use rove_tests::people::PASSWORD;
 use rove_tests::raw::Credentials;
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::within_patience;
+use rove_tests::within_timeout;
 use serde_json::json;
 use tokio::time::Instant;
 
@@ -28,7 +28,7 @@ async fn sign_up(nodes: &Nodes, node: u64, handle: &str) -> Client {
         trust: nodes.trust.clone(),
     };
     let signed_up = Client::sign_up(&address, handle, PASSWORD, Options::new(StoreLocation::Memory));
-    within_patience(handle, signed_up).await.expect("the node accepts new accounts")
+    within_timeout(handle, signed_up).await.expect("the node accepts new accounts")
 }
 
 /// Creates another device of `handle`, which shows the data of a single node.
@@ -43,7 +43,7 @@ async fn another_device(nodes: &Nodes, handle: &str) -> Credentials {
 /// Sends `GET path` to `node` until the answer is as wanted.
 async fn request_until(nodes: &Nodes, node: u64, path: &str, wanted: impl Fn(u16, &str) -> bool) {
     let mut last_answer = String::new();
-    let deadline = Instant::now() + rove_tests::PATIENCE;
+    let deadline = Instant::now() + rove_tests::TIMEOUT;
     let mut api =
         Api::connect_as_monitor(nodes.home(node).clients, &nodes.trust).await.expect("clients can reach the node");
     loop {
@@ -76,11 +76,11 @@ async fn connected(client: &Client, wanted: impl Fn(u64) -> bool) {
     let mut state = client.state();
     let is_wanted =
         |state: &ConnectionState| matches!(state, ConnectionState::Connected { node, .. } if wanted(node.0));
-    within_patience("a connection to a wanted node", state.wait_for(is_wanted)).await.expect("the client is running");
+    within_timeout("a connection to a wanted node", state.wait_for(is_wanted)).await.expect("the client is running");
 }
 
 async fn direct(one: &Client, other: &Client) -> (Conversation, Conversation) {
-    let handle = within_patience("a conversation", one.create_direct("bob")).await.expect("bob exists");
+    let handle = within_timeout("a conversation", one.create_direct("bob")).await.expect("bob exists");
     let (at_one, at_other) = tokio::join!(one.open_conversation(handle), other.open_conversation(handle));
     (at_one.expect("a member"), at_other.expect("a member"))
 }

@@ -17,7 +17,7 @@ use crate::nodes::{NODES, Nodes};
 use crate::recorder::Recorder;
 use rove_tests::api::Api;
 
-/// A third of the shortest election time-out, so that the answers are recent.
+/// A third of the shortest election timeout, so that the answers are recent.
 const ASK_EVERY: Duration = Duration::from_millis(80);
 /// The age at which an answer is ignored.
 const FRESH: Duration = Duration::from_millis(500);

@@ -10,7 +10,7 @@ use rove_kit::server::{FixedCluster, NodeSetup, edit_config};
 
 use crate::ports::reserve;
 use crate::server::{ServerBuilder, allow_released_programs, binary, this_release};
-use crate::{PATIENCE, Server, Starting};
+use crate::{Server, Starting, TIMEOUT};
 
 /// The ports of a node: for clients, for other nodes, and one to move to.
 const NODE_PORTS: u16 = 3;
@@ -284,20 +284,20 @@ impl Cluster {
     /// Waits until `cluster status --json` of `node` is as wanted, and returns it.
     ///
     /// # Panics
-    /// If this takes longer than [`PATIENCE`].
+    /// If this takes longer than [`TIMEOUT`].
     pub async fn status_until(
         &self,
         node: u64,
         what: &str,
         mut wanted: impl FnMut(&serde_json::Value) -> bool,
     ) -> serde_json::Value {
-        let deadline = tokio::time::Instant::now() + PATIENCE;
+        let deadline = tokio::time::Instant::now() + TIMEOUT;
         loop {
             let status = tokio::task::block_in_place(|| self.status(node));
             if wanted(&status) {
                 return status;
             }
-            assert!(tokio::time::Instant::now() < deadline, "{what} did not happen within {PATIENCE:?}:\n{status:#}");
+            assert!(tokio::time::Instant::now() < deadline, "{what} did not happen within {TIMEOUT:?}:\n{status:#}");
             // The condition depends on other processes, which send no notification.
             tokio::time::sleep(std::time::Duration::from_millis(50)).await;
         }

@@ -10,7 +10,7 @@ use rove_quic::client_tls;
 use serde_json::Value;
 use tokio::task::JoinSet;
 
-use crate::{Server, within_patience};
+use crate::{Server, within_timeout};
 
 /// Sends a POST request. Returns the status and the JSON of the response.
 pub async fn post(server: &Server, path: &str, body: &Value) -> (u16, Value) {
@@ -68,7 +68,7 @@ pub struct Metrics {
 
 impl Metrics {
     pub async fn connect(server: &Server) -> Self {
-        within_patience("the HTTP/3 connection", Self::connected(server)).await
+        within_timeout("the HTTP/3 connection", Self::connected(server)).await
     }
 
     async fn connected(server: &Server) -> Self {
@@ -82,7 +82,7 @@ impl Metrics {
 
     async fn all(&mut self) -> String {
         let request = exchange(&mut self.sender, Method::GET, "/metrics", &self.token, Bytes::new());
-        let (status, bytes) = within_patience("the metrics", request).await;
+        let (status, bytes) = within_timeout("the metrics", request).await;
         let text = String::from_utf8(bytes).expect("metrics are text");
         assert_eq!(status, 200, "{text}");
         text
@@ -110,7 +110,7 @@ async fn send(server: &Server, method: Method, path: &str, body: Bytes) -> (u16,
 }
 
 async fn send_as(server: &Server, method: Method, path: &str, token: &str, body: Bytes) -> (u16, Vec<u8>) {
-    within_patience("the HTTP/3 answer", request(server, method, path, token, body)).await
+    within_timeout("the HTTP/3 answer", request(server, method, path, token, body)).await
 }
 
 /// Makes a request without a time limit.

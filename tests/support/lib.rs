@@ -46,21 +46,21 @@ use std::future::Future;
 use std::time::Duration;
 
 /// The time limit for any single condition. It is generous, because a busy machine is not a bug.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Awaits `future`. Fails with `what` if that takes longer than [`PATIENCE`].
-pub async fn within_patience<T>(what: &str, future: impl Future<Output = T>) -> T {
-    let done = tokio::time::timeout(PATIENCE, future).await;
-    done.unwrap_or_else(|_| panic!("{what} did not happen within {PATIENCE:?}"))
+/// Awaits `future`. Fails with `what` if that takes longer than [`TIMEOUT`].
+pub async fn within_timeout<T>(what: &str, future: impl Future<Output = T>) -> T {
+    let done = tokio::time::timeout(TIMEOUT, future).await;
+    done.unwrap_or_else(|_| panic!("{what} did not happen within {TIMEOUT:?}"))
 }
 
 /// Calls `ask` every 20 ms until it returns an answer. For conditions in other processes, which
 /// cannot be awaited.
 ///
 /// # Panics
-/// If this takes longer than [`PATIENCE`].
+/// If this takes longer than [`TIMEOUT`].
 pub async fn answered<T>(what: &str, mut ask: impl AsyncFnMut() -> Option<T>) -> T {
-    within_patience(what, async {
+    within_timeout(what, async {
         loop {
             if let Some(answer) = ask().await {
                 return answer;
@@ -74,7 +74,7 @@ pub async fn answered<T>(what: &str, mut ask: impl AsyncFnMut() -> Option<T>) ->
 /// Calls `is_so` every 20 ms until it returns true.
 ///
 /// # Panics
-/// If this takes longer than [`PATIENCE`].
+/// If this takes longer than [`TIMEOUT`].
 pub async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
     answered(what, async || is_so().await.then_some(())).await;
 }

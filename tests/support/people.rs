@@ -51,7 +51,7 @@ async fn signed_in(server: &Server, handle: &str, path: &str) -> (Credentials, S
     enter(server, path, &json!({ "handle": handle, "password": PASSWORD })).await
 }
 
-/// Logs in with an ID token, or with a token of a back end. Returns the same as [`signed_up`].
+/// Logs in with an ID token, or with a token of a backend. Returns the same as [`signed_up`].
 pub async fn logged_in_with(server: &Server, token: &str) -> (Credentials, String) {
     enter(server, "/v1/log-in/oidc", &json!({ "id_token": token })).await
 }

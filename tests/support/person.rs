@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 use crate::people::signed_up;
 use crate::raw::{Credentials, Raw, RawStream, text_post};
-use crate::{Server, answered, http3, until, within_patience};
+use crate::{Server, answered, http3, until, within_timeout};
 
 /// An account with one device that is not connected.
 pub struct Person {
@@ -132,14 +132,14 @@ impl Session {
         } else {
             self.control.send.finish();
         }
-        within_patience("the end of the connection", self.raw.connection.closed()).await;
+        within_timeout("the end of the connection", self.raw.connection.closed()).await;
     }
 
     pub async fn heartbeat(&self) {
         let heartbeat = Heartbeat { number: 1, inbox_version: 0, presence_version: 0 };
         self.raw.connection.send_datagram(heartbeat.to_frame().into());
         let is_answer = |frame| matches!(DatagramDown::decode(frame), Ok(Some(DatagramDown::HeartbeatAck(_))));
-        within_patience("the answer to a heartbeat", async {
+        within_timeout("the answer to a heartbeat", async {
             loop {
                 let datagram = self.raw.connection.read_datagram().await.expect("the connection is open");
                 if datagram_frames(datagram).expect("frames").into_iter().any(is_answer) {

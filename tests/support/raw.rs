@@ -18,7 +18,7 @@ use rove_quic::{Carrier, Connection, RecvStream, SESSION_PATH, SendStream, clien
 use tokio::task::JoinSet;
 
 use crate::carriers::{self, Carried};
-use crate::{Server, within_patience};
+use crate::{Server, within_timeout};
 
 /// The data with which a device authenticates.
 #[derive(Debug, Clone)]
@@ -70,7 +70,7 @@ impl Raw {
         let endpoint = Endpoint::client("0.0.0.0:0".parse().expect("an address")).expect("a socket");
         let config = client_tls(&server.address().trust, ALPN).expect("the pins are valid");
         let connecting = endpoint.connect_with(config, address, "localhost").expect("a valid name");
-        let connection = within_patience("the handshake", connecting).await.expect("the server accepts");
+        let connection = within_timeout("the handshake", connecting).await.expect("the server accepts");
         Self { connection: connection.into(), _driver: JoinSet::new() }
     }
 
@@ -83,7 +83,7 @@ impl Raw {
                 Carrier::WebSocket => carriers::websocket(server, b"").await.expect("an upgrade").into(),
             }
         };
-        within_patience("the handshake", Box::pin(connected)).await
+        within_timeout("the handshake", Box::pin(connected)).await
     }
 
     /// Connects and authenticates. Returns the control stream too.
@@ -152,7 +152,7 @@ impl Raw {
     /// # Panics
     /// If the connection ends in another way.
     pub async fn close_code(&self) -> ErrorCode {
-        match within_patience("the close", self.connection.closed()).await {
+        match within_timeout("the close", self.connection.closed()).await {
             TransportError::Closed { code, .. } => code,
             other => panic!("not closed by the server: {other}"),
         }
@@ -166,7 +166,7 @@ impl RawStream {
 
     /// Returns the next frame, or `None` if the stream or the connection has ended.
     pub async fn next(&mut self) -> Option<rove_protocol::frame::RawFrame> {
-        within_patience("a frame", self.frames.next()).await.ok().flatten()
+        within_timeout("a frame", self.frames.next()).await.ok().flatten()
     }
 
     /// Returns the next frame of a conversation stream.

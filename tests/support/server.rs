@@ -13,7 +13,7 @@ use rove_client::{ServerAddress, Trust};
 use rove_kit::relay::{AddressMapping, Relay, Route, TcpRoute};
 use rove_kit::server::{Announcement, ListeningLine, ServerProcess, ServerProgram};
 
-use crate::{Cluster, PATIENCE, voters};
+use crate::{Cluster, TIMEOUT, voters};
 pub use builder::ServerBuilder;
 pub(crate) use builder::allow_released_programs;
 
@@ -100,7 +100,7 @@ impl Starting {
     /// If the server never listens.
     pub fn listening(self) -> Server {
         let Self { dir, child, announcement } = self;
-        let Some(ListeningLine { quic, https: Some(https), pin }) = announcement.wait(PATIENCE) else {
+        let Some(ListeningLine { quic, https: Some(https), pin }) = announcement.wait(TIMEOUT) else {
             panic!("the server never listened:\n{}", std::fs::read_to_string(dir.join("log")).unwrap_or_default())
         };
         Server { dir, child, quic, https, pin }
@@ -294,6 +294,6 @@ impl Server {
 
 fn end_of(child: &mut ServerProcess, dir: &Path) -> ExitStatus {
     let log = || std::fs::read_to_string(dir.join("log")).unwrap_or_default();
-    let status = child.ends_within(PATIENCE).expect("the process is ours");
-    status.unwrap_or_else(|| panic!("the server did not end within {PATIENCE:?}:\n{}", log()))
+    let status = child.ends_within(TIMEOUT).expect("the process is ours");
+    status.unwrap_or_else(|| panic!("the server did not end within {TIMEOUT:?}:\n{}", log()))
 }

@@ -108,7 +108,7 @@ pub struct Session {
 
 impl Drop for Session {
     fn drop(&mut self) {
-        // Closes the connection at once. Otherwise the node would wait for its time-out.
+        // Closes the connection at once. Otherwise the node would wait for its timeout.
         self.endpoint.close(0_u32.into(), b"");
     }
 }

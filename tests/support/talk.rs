@@ -8,7 +8,7 @@ use rove_client::{Conversation, Outcome};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use crate::within_patience;
+use crate::within_timeout;
 
 /// More events than any test creates.
 const EVENTS: usize = 100_000;
@@ -19,7 +19,7 @@ const EVENTS: usize = 100_000;
 /// If the post is rejected.
 pub async fn say(conversation: &Conversation, text: &str) -> Seq {
     let handle = conversation.post(text).await.expect("the outbox is not full");
-    match within_patience("the acknowledgement", handle.outcome()).await.expect("the client is running") {
+    match within_timeout("the acknowledgement", handle.outcome()).await.expect("the client is running") {
         Outcome::Posted { seq, .. } => seq,
         Outcome::Refused(code) => panic!("{text:?} was rejected: {code}"),
     }
@@ -58,7 +58,7 @@ impl Posting {
         let mut acknowledged = self.acknowledged.subscribe();
         let enough = *acknowledged.borrow_and_update() + posts;
         let reached = acknowledged.wait_for(|count| *count >= enough);
-        within_patience("progress of the clients that post", reached).await.expect("the clients are posting");
+        within_timeout("progress of the clients that post", reached).await.expect("the clients are posting");
     }
 
     /// Stops the clients. Checks that all of them have exactly the acknowledged posts, and those of
@@ -69,7 +69,7 @@ impl Posting {
     pub async fn check_everything(mut self) -> usize {
         self.stop.send_replace(true);
         let mut posts = BTreeMap::new();
-        while let Some(person) = within_patience("the last posts", self.people.join_next()).await {
+        while let Some(person) = within_timeout("the last posts", self.people.join_next()).await {
             let person = person.expect("no post was rejected");
             let numbers: Vec<usize> =
                 person.values().filter_map(|text| text.split(' ').next_back()?.parse().ok()).collect();
@@ -112,7 +112,7 @@ async fn post_on(
             continue;
         }
         let Some((text, handle)) = waiting.pop_front() else { return posts };
-        let outcome = within_patience("the acknowledgement", handle.outcome()).await.expect("the client is running");
+        let outcome = within_timeout("the acknowledgement", handle.outcome()).await.expect("the client is running");
         let Outcome::Posted { seq, .. } = outcome else { panic!("{text:?}: {outcome:?}") };
         assert_eq!(posts.insert(seq, text), None, "two posts have the same seq");
         acknowledged.send_modify(|count| *count += 1);
@@ -122,7 +122,7 @@ async fn post_on(
 /// Waits until `conversation` has received everything up to `seq`.
 pub async fn wait_for_events(conversation: &Conversation, seq: Seq) {
     let mut updates = conversation.updates();
-    within_patience(&format!("receiving everything up to {seq}"), async {
+    within_timeout(&format!("receiving everything up to {seq}"), async {
         while conversation.cursor() < seq {
             updates.changed().await.expect("the client is running");
         }

@@ -130,7 +130,7 @@ for (const name of BROWSERS) {
 
   test(`${name}: a wrong username is explained, and nobody is online without a server`, async (t) => {
     const server = await startServer(t, { env });
-    // Over TCP, the browser notices the end of the server at once, and not after a time-out.
+    // Over TCP, the browser notices the end of the server at once, and not after a timeout.
     const alice = await Tab.open(await launch(t, name), (await withoutUdp(t, server)).url);
     await alice.click("Create an account");
     await alice.sees("Create your account", "h1");

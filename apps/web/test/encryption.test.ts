@@ -183,7 +183,7 @@ async function link({ step, alice, bob, phone }: World): Promise<void> {
     await alice.sees("Your keys and your encrypted messages are lost for good", ".error");
     await alice.click("Cancel", "Create a history code", "Create code");
     const old = await textOf(alice, ".secret");
-    // The list of devices is from before the log-in of the phone.
+    // The list of devices is from before the login of the phone.
     await alice.click("Close", "Close settings", "Settings");
     await alice.sees("The code restores your encrypted messages", ".hint");
     await alice.sees("Has encryption keys", ".device small");

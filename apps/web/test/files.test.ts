@@ -217,7 +217,7 @@ async function capture({ step, alice, arrived, bytesOf, look }: World): Promise<
   await alice.page.evaluate(() => {
     const tracks: MediaStreamTrack[] = [];
     const open = navigator.mediaDevices.getUserMedia.bind(navigator.mediaDevices);
-    navigator.mediaDevices.getUserMedia = (wish) => open(wish).then((it) => (tracks.push(...it.getTracks()), it));
+    navigator.mediaDevices.getUserMedia = (asked) => open(asked).then((it) => (tracks.push(...it.getTracks()), it));
     Object.assign(window, { tracks });
   });
   const devicesAreOff = () =>

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { mkdirSync } from "node:fs";
 import { resolve } from "node:path";
 import type { Browser, ElementHandle, Page } from "puppeteer-core";
-import { PASSWORD, PATIENCE_MS, until } from "../../../client-lib/web/test/support/index.ts";
+import { PASSWORD, TIMEOUT_MS, until } from "../../../client-lib/web/test/support/index.ts";
 
 /** Makes a server serve the page that was built last. */
 export const env = { ROVE_WEB_DIR: resolve("dist") };
@@ -72,7 +72,7 @@ export class Tab {
   static async open(browser: Pick<Browser, "newPage">, url: string): Promise<Tab> {
     const tab = new Tab(await browser.newPage());
     const { page, problems } = tab;
-    page.setDefaultTimeout(PATIENCE_MS);
+    page.setDefaultTimeout(TIMEOUT_MS);
     page.on("pageerror", (error) => NOISE.test(`${error}`) || problems.push(`error: ${error}`));
     page.on("load", () => problems.splice(0, Infinity, ...problems.filter((problem) => !CANCELLED.test(problem))));
     page.on("dialog", (dialog) => (problems.push(`dialog: ${dialog.message()}`), dialog.dismiss()));

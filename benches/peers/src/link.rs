@@ -71,7 +71,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin, C> Wire<S, C> {
         Self { stream, codec, input: BytesMut::new(), output: Vec::new(), written: 0, flushed: true }
     }
 
-    /// Continues the same stream with another protocol, for example after the log-in.
+    /// Continues the same stream with another protocol, for example after the login.
     pub(crate) fn with<D>(self, codec: D) -> Wire<S, D> {
         let Self { stream, input, output, written, flushed, .. } = self;
         Wire { stream, codec, input, output, written, flushed }

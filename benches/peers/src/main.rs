@@ -108,7 +108,7 @@ impl Peer {
 }
 
 /// Time limit for one round of a system, in addition to its measurements.
-const PATIENCE: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 /// The most measurements in one round of a system.
 const MEASUREMENTS: u32 = 20;
 
@@ -160,7 +160,7 @@ async fn run(args: &Args) -> Result<bool> {
     for round in 1..=args.rounds {
         plan.round = round;
         for peer in peers.iter().filter(|peer| missing(**peer).is_none()) {
-            let limit = PATIENCE + (plan.seconds + plan.warm_up) * MEASUREMENTS;
+            let limit = TIMEOUT + (plan.seconds + plan.warm_up) * MEASUREMENTS;
             let outcome = tokio::time::timeout(limit, peer.round(args, &plan, &mut results)).await;
             if let Err(error) = outcome.map_err(|_| anyhow::anyhow!("no result within {} s", limit.as_secs())).flatten()
             {

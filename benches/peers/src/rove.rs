@@ -113,15 +113,15 @@ fn with_times(report: Report, key: &str, times: &Value) -> Result<Report> {
     Ok(report.number(format!("sent → {key} p99, ms"), &format!("{key}_p99_ms"), at("p99_ms")?))
 }
 
-/// Accounts that log in in turns. There are more than concurrent log-ins, so that no account is
+/// Accounts that log in in turns. There are more than concurrent logins, so that no account is
 /// logged in twice.
 const ACCOUNTS: usize = 64;
 
-/// Measures log-ins: a full handshake, and `Hello` with the device's secret until `Welcome`.
+/// Measures logins: a full handshake, and `Hello` with the device's secret until `Welcome`.
 async fn log_ins(plan: &Plan, results: &mut Results) -> Result<()> {
     let service = Service::start(&beside("rove-server")?, &plan.dir, 1, "").await?;
     let accounts = Accounts::connect(service.first()).await?.sign_up(ACCOUNTS).await?;
-    // Every log-in has a new TLS state, so that nothing is resumed, but all share one socket. An
+    // Every login has a new TLS state, so that nothing is resumed, but all share one socket. An
     // endpoint with its tasks for each client took more of the shared cores than the server. The
     // clients of the other protocols use sockets of the kernel.
     let dialer = Dialer::new(service.first())?;

@@ -20,7 +20,7 @@ use crate::work::Done;
 /// Messages that are sent while syncs are counted.
 const MESSAGES: u64 = 20;
 /// Time limit. strace attaches to every thread, and slows the server.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Returns the number of syncs and messages in words, or `None` if strace is not installed.
 pub(crate) async fn count<L: Link>(mut link: L, done: Done, servers: &[u32], dir: &Path) -> Result<Option<String>> {
@@ -34,11 +34,11 @@ pub(crate) async fn count<L: Link>(mut link: L, done: Done, servers: &[u32], dir
     args.extend(servers.iter().flat_map(|pid| ["-p".to_owned(), pid.to_string()]));
     let mut strace = Server::start("strace", "strace", &args, &[], dir)?;
     attached(&mut strace, dir, servers.len()).await?;
-    timeout(PATIENCE, one_by_one(&mut link, done))
+    timeout(TIMEOUT, one_by_one(&mut link, done))
         .await
         .context("messages were not answered in time while syncs were counted")??;
     kill(Pid::from_raw(strace.pid().cast_signed()), Signal::SIGINT)?;
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while strace.alive().is_ok() && Instant::now() < deadline {
         tokio::time::sleep(POLL_INTERVAL).await;
     }
@@ -47,7 +47,7 @@ pub(crate) async fn count<L: Link>(mut link: L, done: Done, servers: &[u32], dir
 
 /// Waits until strace is attached to all processes. It prints a line for each.
 async fn attached(strace: &mut Server, dir: &Path, processes: usize) -> Result<()> {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     loop {
         let log = std::fs::read_to_string(dir.join("strace.log"))?;
         if log.lines().filter(|line| line.contains(" attached")).count() >= processes {

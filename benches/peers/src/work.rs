@@ -63,7 +63,7 @@ impl Done {
 }
 
 /// Time limit for messages that are in flight at the end.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(15);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Pairs of people who take turns.
 pub(crate) const PAIRS: usize = 100;
@@ -85,7 +85,7 @@ pub(crate) async fn throughput<L: Link>(
     let loads = try_join_all(links.into_iter().map(|link| keep_full(link, window, done, span)));
     let all = async { tokio::try_join!(loads, metered(span, servers)) };
     let (times, usage) =
-        timeout(plan.warm_up + plan.seconds + PATIENCE, all).await.context("messages were not answered in time")??;
+        timeout(plan.warm_up + plan.seconds + TIMEOUT, all).await.context("messages were not answered in time")??;
     let sum: Histogram = times.iter().sum();
     if sum.is_empty() {
         bail!("no message was {}", done.words());
@@ -140,7 +140,7 @@ pub(crate) async fn deliveries<L: Link>(plan: &Plan, what: &str, link: L, server
     let span = plan.span(start);
     let all = async { tokio::try_join!(at_rate(link, start, span), metered(span, servers)) };
     let (times, usage) =
-        timeout(plan.warm_up + plan.seconds + PATIENCE, all).await.context("messages were not delivered in time")??;
+        timeout(plan.warm_up + plan.seconds + TIMEOUT, all).await.context("messages were not delivered in time")??;
     Ok(Report::new("deliveries", what)
         .times("sent → deliver", "deliver", &times)
         .detail("deliver_p50_ms", times.percentile_ms(50.0))
@@ -236,7 +236,7 @@ async fn at_rest(server: u32) -> Result<u64> {
     Ok(last)
 }
 
-/// Measures full handshakes with log-in per second. Several connections are opened at the same
+/// Measures full handshakes with login per second. Several connections are opened at the same
 /// time, and each is closed at once.
 pub(crate) async fn connections<T, F: Future<Output = Result<T>>>(
     plan: &Plan,

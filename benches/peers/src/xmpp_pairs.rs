@@ -141,7 +141,7 @@ pub(crate) async fn measure(
         talks.push(talk(pair, pace, span));
     }
     let all = async { tokio::try_join!(try_join_all(talks), work::metered(span, servers)) };
-    let limit = plan.warm_up + plan.seconds + work::PATIENCE;
+    let limit = plan.warm_up + plan.seconds + work::TIMEOUT;
     let (results, usage) = timeout(limit, all).await.context("messages or markers did not arrive in time")??;
     let mut times = Histogram::new();
     let mut arrived = 0;

@@ -9,7 +9,7 @@ import { conversations, report, serve, settings } from "./lines.js";
 import { instrument } from "./page.js";
 
 /** Time limit for a step, also while many browsers start on a busy machine. */
-const PATIENCE_MS = 180_000;
+const TIMEOUT_MS = 180_000;
 /** 2 s: a new tab has finished its own start before a visit begins. */
 const SETTLE_MS = 2_000;
 const PHONE = { width: 390, height: 780 };
@@ -37,7 +37,7 @@ async function launch() {
         executablePath: settings.chromium,
         userDataDir: profile,
         pipe: true,
-        timeout: PATIENCE_MS,
+        timeout: TIMEOUT_MS,
         defaultViewport: PHONE,
         networkEnabled: false,
         args: [
@@ -58,7 +58,7 @@ async function launch() {
 
 /** Reports the events of a tab, which then loads one document. */
 async function watch(page) {
-    page.setDefaultTimeout(PATIENCE_MS);
+    page.setDefaultTimeout(TIMEOUT_MS);
     page.on("workercreated", watchSessions);
     page.on("pageerror", (error) => report("note", { text: String(error) }));
     const session = await page.createCDPSession();

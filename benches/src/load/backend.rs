@@ -1,4 +1,4 @@
-//! The back end of an app, which creates users and conversations over HTTP/3.
+//! The backend of an app, which creates users and conversations over HTTP/3.
 
 use std::time::{Duration, Instant};
 
@@ -13,7 +13,7 @@ use super::error::LoadError;
 use super::http::{Http, Sender};
 use super::service::Service;
 
-/// The handle of the back end's bot.
+/// The handle of the backend's bot.
 pub const HANDLE: &str = "rides";
 /// How long a call is repeated. A new cluster must first agree on its version.
 const RETRY_FOR: Duration = Duration::from_secs(30);

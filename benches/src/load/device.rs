@@ -25,7 +25,7 @@ use super::traffic::Traffic;
 use crate::Span;
 
 /// How long a node may be silent. It begins with the core's shortest wait for a stalled node.
-const PATIENCE: Backoff<Duration> = Backoff::new(Duration::from_secs(3), Duration::from_secs(24));
+const TIMEOUT: Backoff<Duration> = Backoff::new(Duration::from_secs(3), Duration::from_secs(24));
 const READ_AGAIN_AFTER: Duration = Duration::from_millis(500);
 /// Time limit for reading a conversation. Millions of posts take less.
 const READ_WITHIN: Duration = Duration::from_secs(120);
@@ -63,10 +63,10 @@ impl Device {
         // Only `traffic` measures.
         let never = Span::new(Instant::now(), Duration::ZERO, Duration::ZERO);
         let mut poster = Poster::new(pace, never, limits::UNANSWERED_POSTS).like_an_app(traffic.clone(), &mut random);
-        let mut patience = PATIENCE.first;
+        let mut time_limit = TIMEOUT.first;
         let mut waits = RetryWaits::new(CAP_MS);
         loop {
-            let ended = self.session(&mut poster, patience).await;
+            let ended = self.session(&mut poster, time_limit).await;
             if self.known != poster.known() {
                 self.known = poster.known();
                 waits = RetryWaits::new(CAP_MS);
@@ -76,7 +76,7 @@ impl Device {
             }
             traffic.count(|interval| interval.reconnects += 1);
             self.at += 1;
-            patience = PATIENCE.after(patience);
+            time_limit = TIMEOUT.after(time_limit);
             sleep(Duration::from_millis(waits.next_ms(random.number()))).await;
         }
     }
@@ -115,16 +115,16 @@ impl Device {
         Ok(())
     }
 
-    async fn session(&mut self, poster: &mut Poster, patience: Duration) -> Result<(), LoadError> {
+    async fn session(&mut self, poster: &mut Poster, time_limit: Duration) -> Result<(), LoadError> {
         // Dropping the session closes the connection.
         let (_session, mut opened) = if let Some(connected) = self.connected.take() {
             connected
         } else {
-            let opened = timeout(patience, self.open(WRITER, self.known.seq)).await;
+            let opened = timeout(time_limit, self.open(WRITER, self.known.seq)).await;
             opened.map_err(|_| LoadError::Connect("the conversation was not opened in time".to_owned()))??
         };
         poster.reopened(opened.last_post_no, opened.head)?;
-        poster.give_up_after(patience);
+        poster.give_up_after(time_limit);
         poster.run(&mut opened).await
     }
 

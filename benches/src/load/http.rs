@@ -1,4 +1,4 @@
-//! HTTP/3 requests, for sign-ups, for back ends, and to ask whether a node is ready.
+//! HTTP/3 requests, for sign-ups, for backends, and to ask whether a node is ready.
 
 use bytes::{Buf as _, Bytes};
 use h3::client::SendRequest;

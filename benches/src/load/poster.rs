@@ -70,7 +70,7 @@ pub struct Poster {
     ended: bool,
     known: Known,
     /// Silence after which a connection with unanswered posts is given up.
-    patience: Option<Duration>,
+    timeout: Option<Duration>,
     outcome: Outcome,
     app: Option<AppLike>,
 }
@@ -106,7 +106,7 @@ impl Poster {
             retry: None,
             ended: false,
             known: Known::NOTHING,
-            patience: None,
+            timeout: None,
             outcome: Outcome::default(),
             app: None,
         }
@@ -134,8 +134,8 @@ impl Poster {
     }
 
     /// Gives up a connection that is silent for this long while posts are unanswered.
-    pub fn give_up_after(&mut self, patience: Duration) {
-        self.patience = Some(patience);
+    pub fn give_up_after(&mut self, timeout: Duration) {
+        self.timeout = Some(timeout);
     }
 
     /// Posts until the pace ends and all posts are acknowledged.
@@ -148,7 +148,7 @@ impl Poster {
         let mut quiet_since = Instant::now();
         while !self.is_done() {
             let is_idle = self.waiting.is_empty();
-            let gives_up = if is_idle { None } else { self.patience.map(|patience| quiet_since + patience) };
+            let gives_up = if is_idle { None } else { self.timeout.map(|timeout| quiet_since + timeout) };
             let has_space = self.retry.is_none() && self.waiting.len() < self.window;
             let retry_at = if self.waiting.is_empty() { self.retry.map(|(_, at)| at) } else { None };
             tokio::select! {

@@ -1,4 +1,4 @@
-//! The HTTPS server of a back end. It counts the events of webhooks.
+//! The HTTPS server of a backend. It counts the events of webhooks.
 
 use std::collections::HashMap;
 use std::io;
@@ -19,7 +19,7 @@ use super::https::Https;
 use crate::{Histogram, Progress, Span};
 
 /// Time limit for the next batch while events are missing. It allows an election and some retries.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The response of the receiver to a webhook.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -115,7 +115,7 @@ impl Receiver {
                 return Ok(());
             }
             progress.at(arrived, messages);
-            if tokio::time::timeout(PATIENCE, changes.changed()).await.is_err() {
+            if tokio::time::timeout(TIMEOUT, changes.changed()).await.is_err() {
                 return Err(LoadError::Server(format!("webhooks have delivered {arrived} of {messages} messages")));
             }
         }

@@ -1,4 +1,4 @@
-//! A device that is logged in, and the wishes of all clients that use it.
+//! A device that is logged in, and the demands of all clients that use it.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -12,8 +12,8 @@ use rove_protocol::limits;
 use tokio::sync::watch;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-/// A wish that counts while any handle has it.
-pub(crate) enum Wish {
+/// A demand that counts while any handle has it.
+pub(crate) enum Demand {
     Foreground,
     Listening,
     Presence(Vec<AccountId>),
@@ -21,18 +21,19 @@ pub(crate) enum Wish {
 
 pub(crate) struct Device {
     pub(crate) client: Client,
-    /// True if the adapter of a phone reports the screen, so that `Wish::Foreground` has no effect.
+    /// True if the adapter of a phone reports the screen, so that `Demand::Foreground` has no
+    /// effect.
     follows_screen: bool,
-    wishes: Mutex<Vec<Arc<Wish>>>,
+    demands: Mutex<Vec<Arc<Demand>>>,
     /// The folder of its decrypted files.
     copies: PathBuf,
     _ends_task: DropGuard,
 }
 
-/// Withdraws a wish on drop.
-pub(crate) struct Wished {
+/// Withdraws a demand on drop.
+pub(crate) struct DemandGuard {
     device: Arc<Device>,
-    wish: Arc<Wish>,
+    demand: Arc<Demand>,
 }
 
 impl Device {
@@ -45,8 +46,8 @@ impl Device {
         // The app may keep its handles after a logout, or after the login of another user.
         tokio::spawn(dropped.clone().run_until_cancelled_owned(closed).then(|_| tokio::fs::remove_dir_all(folder)));
         let device =
-            Self { client, follows_screen, wishes: Mutex::default(), copies, _ends_task: dropped.drop_guard() };
-        device.apply(&Wish::Foreground, &[]);
+            Self { client, follows_screen, demands: Mutex::default(), copies, _ends_task: dropped.drop_guard() };
+        device.apply(&Demand::Foreground, &[]);
         Arc::new(device)
     }
 
@@ -59,23 +60,23 @@ impl Device {
         is_closed(&self.client.state().borrow())
     }
 
-    pub(crate) fn wish(self: &Arc<Self>, wish: Wish) -> Wished {
-        let wish = Arc::new(wish);
-        let mut all = self.wishes.lock();
-        all.push(wish.clone());
-        self.apply(&wish, &all);
-        Wished { device: self.clone(), wish }
+    pub(crate) fn demand(self: &Arc<Self>, demand: Demand) -> DemandGuard {
+        let demand = Arc::new(demand);
+        let mut all = self.demands.lock();
+        all.push(demand.clone());
+        self.apply(&demand, &all);
+        DemandGuard { device: self.clone(), demand }
     }
 
-    /// Tells the client the sum of all wishes that are of the same sort as `changed`.
-    fn apply(&self, changed: &Wish, all: &[Arc<Wish>]) {
-        let is_wished = all.iter().any(|wish| std::mem::discriminant(&**wish) == std::mem::discriminant(changed));
+    /// Tells the client the sum of all demands that are of the same sort as `changed`.
+    fn apply(&self, changed: &Demand, all: &[Arc<Demand>]) {
+        let is_demanded = all.iter().any(|demand| std::mem::discriminant(&**demand) == std::mem::discriminant(changed));
         match changed {
-            Wish::Foreground if self.follows_screen => {}
-            Wish::Foreground => self.client.set_foreground(is_wished),
-            Wish::Listening => self.client.set_listening(is_wished),
+            Demand::Foreground if self.follows_screen => {}
+            Demand::Foreground => self.client.set_foreground(is_demanded),
+            Demand::Listening => self.client.set_listening(is_demanded),
             // The call fails only above the limit.
-            Wish::Presence(_) => _ = self.client.watch_presence(&watched(all)),
+            Demand::Presence(_) => _ = self.client.watch_presence(&watched(all)),
         }
     }
 }
@@ -95,10 +96,10 @@ fn new_folder_in(mut folder: PathBuf) -> PathBuf {
 }
 
 /// Returns the accounts to watch. Those of newer feeds come first.
-fn watched(all: &[Arc<Wish>]) -> Vec<AccountId> {
+fn watched(all: &[Arc<Demand>]) -> Vec<AccountId> {
     let mut watched = Vec::new();
-    for wish in all.iter().rev() {
-        let Wish::Presence(accounts) = &**wish else { continue };
+    for demand in all.iter().rev() {
+        let Demand::Presence(accounts) = &**demand else { continue };
         for account in accounts {
             if watched.len() < limits::WATCHED_ACCOUNTS && !watched.contains(account) {
                 watched.push(*account);
@@ -108,10 +109,10 @@ fn watched(all: &[Arc<Wish>]) -> Vec<AccountId> {
     watched
 }
 
-impl Drop for Wished {
+impl Drop for DemandGuard {
     fn drop(&mut self) {
-        let mut all = self.device.wishes.lock();
-        all.retain(|wish| !Arc::ptr_eq(wish, &self.wish));
-        self.device.apply(&self.wish, &all);
+        let mut all = self.device.demands.lock();
+        all.retain(|demand| !Arc::ptr_eq(demand, &self.demand));
+        self.device.apply(&self.demand, &all);
     }
 }

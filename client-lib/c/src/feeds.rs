@@ -14,7 +14,7 @@ use rove_client::{
 use rove_client_core::feed::timeline::End;
 use tokio::sync::{Mutex, watch};
 
-use crate::device::{Device, Wish};
+use crate::device::{Demand, Device};
 use crate::failure::{Failure, Result};
 use crate::types::app::feeds;
 use crate::types::{LocalFuture, Show, entry};
@@ -109,10 +109,10 @@ pub(crate) fn summary(chat: Conversation) -> Feed {
 }
 
 pub(crate) fn presence(device: &Arc<Device>, accounts: Vec<AccountId>) -> Result<Feed> {
-    let wished = device.wish(Wish::Presence(accounts.clone()));
+    let guard = device.demand(Demand::Presence(accounts.clone()));
     let known = device.client.presence()?;
     Ok(whole(&device.client, updates(known.clone()), move || {
-        let _while_open = &wished;
+        let _while_open = &guard;
         let known = known.borrow().clone();
         let own = known.iter().filter(|(account, _)| accounts.contains(account));
         own.map(|(account, info)| Show::<feeds::presence>::show(&(*account, info))).collect()

@@ -21,7 +21,7 @@ use crate::error::RoveError;
 const WAITING: usize = 1_024;
 /// Limit of lines in one call of the app's function.
 const BATCH: usize = 100;
-/// Time-out for the last lines when the process ends. Python aborts if the app's function still
+/// Timeout for the last lines when the process ends. Python aborts if the app's function still
 /// runs then.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 

@@ -17,7 +17,7 @@ use tokio::task::JoinHandle;
 use crate::error::RoveError;
 use crate::log::{self, LogLevel, LogSink};
 
-/// Time-out for work in progress when the process ends, such as a commit to a slow disk or a
+/// Timeout for work in progress when the process ends, such as a commit to a slow disk or a
 /// function of the app. Python aborts if a function of the app still runs then.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 

@@ -33,7 +33,7 @@ impl Failure {
         Error::Closed(ErrorCode::None).into()
     }
 
-    /// Converts an error of a log-in. `Unauthenticated` means a wrong password there, and not a
+    /// Converts an error of a login. `Unauthenticated` means a wrong password there, and not a
     /// revoked device.
     pub(crate) fn entering(error: Error) -> Self {
         if error.is_signed_out() { Self::new("refused", error.code(), error.to_string(), 0) } else { error.into() }
@@ -63,7 +63,7 @@ impl From<Error> for Failure {
             Error::Server { message, .. } | Error::NeedsConsent { harm: message, .. } => message.clone(),
             error => error.to_string(),
         };
-        // TypeScript has always had `unavailable` for a certificate. At a log-in, the core's code
+        // TypeScript has always had `unavailable` for a certificate. At a login, the core's code
         // would mean a wrong password.
         let code = if matches!(error, Error::Tls(_)) { ErrorCode::Unavailable } else { error.code() };
         let mut failure = Self::new(kind, code, message, error.retry_after_ms());

@@ -1,4 +1,4 @@
-//! The account: sign-up, log-in, the reset of a password, and deletion.
+//! The account: sign-up, login, the reset of a password, and deletion.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use crate::{Error, Loss, Options, ServerAddress, StoreLocation};
 /// Makes the call that brings an account into the store.
 pub(super) type Enter = Box<dyn FnOnce(&Api<Native>) -> Reply<Done, ()> + Send>;
 
-/// What a log-in does with the store of another account.
+/// What a login does with the store of another account.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Foreign {
     /// The account is new, so the store is always another one's.
@@ -118,7 +118,7 @@ impl Client {
     ///
     /// # Errors
     /// - [`Error::Server`] with `Forbidden` if the store belongs to another account or server.
-    /// - The other errors of a log-in.
+    /// - The other errors of a login.
     pub async fn log_in_again(
         server: &ServerAddress,
         handle: &str,
@@ -141,7 +141,7 @@ impl Client {
     }
 
     /// Returns whether the server has rejected this device, now or in an earlier run. The store
-    /// stays, for the next log-in of its account.
+    /// stays, for the next login of its account.
     pub fn was_logged_out(&self) -> bool {
         self.inner.client_now().was_logged_out()
     }
@@ -197,7 +197,7 @@ impl Client {
         Ok(client)
     }
 
-    /// Logs in with the store of an earlier device. A refused log-in leaves the store as it is.
+    /// Logs in with the store of an earlier device. A refused login leaves the store as it is.
     async fn take_over(
         mut store: Store,
         handover: Handover<'_>,
@@ -270,7 +270,7 @@ impl Client {
     /// It first saves the history, as [`Client::log_out`] does.
     ///
     /// Returns when the server erases the account and its messages, in milliseconds of the Unix
-    /// epoch. A log-in before that time cancels the deletion.
+    /// epoch. A login before that time cancels the deletion.
     ///
     /// # Errors
     /// - [`Error::Server`] with `Forbidden` if the proof is wrong. The client then stays open.

@@ -19,7 +19,7 @@ impl Client {
         self.inner.client_naming(account).is_bot(account)
     }
 
-    /// Returns the id that the app's back end has for an account. The device knows it after
+    /// Returns the id that the app's backend has for an account. The device knows it after
     /// [`Client::profile`], or when a feed has loaded the account's name.
     pub fn user_id(&self, account: AccountId) -> Option<String> {
         self.inner.client_naming(account).user_id(account)

@@ -27,7 +27,7 @@ impl Inner {
                 state.connections.insert(connection, handle);
             }
             Action::Trust { address } => self.network.trust(&address),
-            Action::Knock { id, node, carrier } => self.knock(id, node, carrier),
+            Action::Probe { id, node, carrier } => self.probe(id, node, carrier),
             Action::Disconnect { connection, code } => {
                 state.streams.retain(|_, stream| stream.connection != connection);
                 if let Some(handle) = state.connections.remove(&connection) {

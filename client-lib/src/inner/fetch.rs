@@ -101,12 +101,12 @@ impl Fetcher {
             if !is_slow && self.limit(inner).is_some() {
                 continue;
             }
-            let (nodes, token, patience) = {
+            let (nodes, token, link_delay) = {
                 let core = inner.client();
-                (core.nodes().home_first(), core.account().access_token.clone(), core.patience())
+                (core.nodes().home_first(), core.account().access_token.clone(), core.link_delay())
             };
-            let silence = Duration::from_millis(silence_ms(patience, self.time_outs));
-            let hang = retries.hang_ms(patience, nodes.len()).map(Duration::from_millis);
+            let silence = Duration::from_millis(silence_ms(link_delay, self.time_outs));
+            let hang = retries.hang_ms(link_delay, nodes.len()).map(Duration::from_millis);
             let attempt = Attempt { inner, node: retries.node(&nodes), path, token: &token, silence, hang };
             let had = bytes.len();
             let dropped = inner.network.lines.dropped();
@@ -133,7 +133,7 @@ impl Fetcher {
     }
 
     fn limit(&self, inner: &Inner) -> Option<u64> {
-        slow_range(inner.client_now().patience(), self.last.0, self.last.1)
+        slow_range(inner.client_now().link_delay(), self.last.0, self.last.1)
     }
 
     /// Appends the bytes of one request to `bytes`. Returns whether they are complete.

@@ -299,12 +299,12 @@ impl Inner {
     }
 
     /// Closes all connections, then the store's files and the socket.
-    pub(crate) async fn pause(self: Arc<Self>, patience: Duration) -> Result<(), Error> {
+    pub(crate) async fn pause(self: Arc<Self>, timeout: Duration) -> Result<(), Error> {
         let _pausing = self.pausing.lock().await;
         // If the command fails because the client is closed, its files still have to be closed.
         let paused = self.call(Command::Pause).await;
         let store = self.store.clone();
-        let network = self.network.pause(patience);
+        let network = self.network.pause(timeout);
         let closed = tokio::task::spawn_blocking(move || store.pause());
         let (closed, ()) = tokio::join!(closed, network);
         closed.map_err(Error::store)?;

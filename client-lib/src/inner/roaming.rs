@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rove_client_core::client::{Command, Event, SLEPT_MS};
-use rove_client_core::connection::knock::KnockId;
+use rove_client_core::connection::probe::ProbeId;
 use rove_client_core::types::{Carrier, ConnectionState};
 use rove_protocol::backoff::Backoff;
 use rove_protocol::transport::Connection as _;
@@ -55,14 +55,14 @@ impl Inner {
         Ok(())
     }
 
-    pub(super) fn knock(self: &Arc<Self>, id: KnockId, node: String, carrier: Carrier) {
+    pub(super) fn probe(self: &Arc<Self>, id: ProbeId, node: String, carrier: Carrier) {
         let inner = self.clone();
         let mut connection = self.connection.subscribe();
         self.spawn(async move {
             let paused = async { _ = connection.wait_for(|state| matches!(state, ConnectionState::Paused)).await };
             tokio::select! {
-                is_answered = inner.network.knock(&node, carrier) => if is_answered {
-                    inner.handle(Event::KnockAnswered { id, node: node.clone() });
+                is_answered = inner.network.probe(&node, carrier) => if is_answered {
+                    inner.handle(Event::ProbeAnswered { id, node: node.clone() });
                 },
                 () = paused => {}
                 () = inner.stop.cancelled() => {}

@@ -53,7 +53,7 @@ async fn exchange(inner: &Inner, request: TransferRequest, body: Payload) -> Res
     let body = line.http.read_all(&mut body).await.unwrap_or_default();
     let field = |name| head.headers.get(name).and_then(|value| value.to_str().ok());
     // After an error, the server may not have read the whole request. A portal keeps a connection
-    // for itself, also after the user's log-in.
+    // for itself, also after the user's login.
     if head.status.is_success() && field("upload-offset").is_some() {
         inner.network.lines.keep(line);
     }

@@ -54,7 +54,7 @@ mod tests {
     }
 
     #[test]
-    fn knocks_reach_ipv4_behind_many_addresses_of_ipv6() {
+    fn probes_reach_ipv4_behind_many_addresses_of_ipv6() {
         let routes = Routes::new();
         routes.resolved("chat:1", &interleaved(found("666666664")));
         assert!(routes.addresses("chat:1").unwrap().iter().any(SocketAddr::is_ipv4));

@@ -34,7 +34,7 @@ pub(super) fn timed_out(outage: &Outage) -> Error {
     Error::timeout("connecting to the server").during(Some(outage))
 }
 
-/// Returns the error for two failed attempts. A time-out stays one, and names the clearer cause.
+/// Returns the error for two failed attempts. A timeout stays one, and names the clearer cause.
 pub(super) fn clearer(first: Error, second: Error) -> Error {
     if is_refusal(&first) || is_refusal(&second) {
         return refusal();

@@ -29,7 +29,7 @@ use crate::{Error, ServerAddress};
 /// The round trip from which a handshake begins with the measured value. On a faster link, early
 /// retransmissions cost little.
 const SLOW: Duration = Duration::from_secs(1);
-/// Time-out for the next bytes of an answer. A TLS record of 16 KiB takes 8 s at 16 kbit/s, and
+/// Timeout for the next bytes of an answer. A TLS record of 16 KiB takes 8 s at 16 kbit/s, and
 /// other connections share the link.
 const SILENCE: Duration = Duration::from_secs(30);
 /// Pause before the next attempt if the server refuses connections: a restart takes about a second.
@@ -104,7 +104,7 @@ impl Network {
         let closing = loop {
             match quic.connect(addresses.clone(), None).await {
                 // The server is stopping or full. It may accept connections again before the
-                // time-out.
+                // timeout.
                 Err(error) if is_refusal(&error) => {}
                 connected => break Closing(connected?.0),
             }
@@ -184,7 +184,7 @@ impl Http {
     }
 
     /// Returns the body of an answer of the JSON API, if it reports success. `silence` replaces
-    /// the time-out for each part of it.
+    /// the timeout for each part of it.
     pub(crate) async fn json(
         &mut self,
         mut response: Response<Body>,

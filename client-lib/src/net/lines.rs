@@ -2,7 +2,7 @@
 //!
 //! They share nothing with the chat, so a large file does not delay a text. TCP cannot move to
 //! another network. So all of them are dropped when the network changes, without waiting for a
-//! time-out.
+//! timeout.
 
 use std::time::{Duration, Instant};
 

@@ -17,7 +17,7 @@ use futures::stream::{FuturesUnordered, StreamExt as _};
 use parking_lot::Mutex;
 use rove_client_core::connection::carriers::HEAD_START_MS;
 use rove_client_core::error::Outage;
-use rove_client_core::requests::patience::Patience;
+use rove_client_core::requests::link_delay::LinkDelay;
 use tokio::time::{Instant, timeout, timeout_at};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -34,9 +34,9 @@ const MAX_ROUND_TRIP: Duration = Duration::from_secs(4);
 const TURN: u32 = 3;
 /// A little less than the shortest time that the core gives a WebSocket.
 const BLAME_AFTER: Duration = Duration::from_secs(2);
-/// Time-out for the first answer of a peer: several retransmissions on a bad mobile network.
+/// Timeout for the first answer of a peer: several retransmissions on a bad mobile network.
 pub(super) const REACH_MS: u64 = 10_000;
-/// Time-out for a handshake with a peer that has answered. The modem of a satellite link accepts
+/// Timeout for a handshake with a peer that has answered. The modem of a satellite link accepts
 /// TCP connections itself, so a quick first step does not prove a quick link.
 pub(super) const HANDSHAKE_MS: u64 = 20_000;
 
@@ -47,7 +47,7 @@ pub(crate) type Report<'a> = &'a (dyn Fn(Step) + Sync);
 pub(crate) enum Step {
     /// A peer has answered one more step of a handshake.
     Reached,
-    /// The clearest failure of a way so far. It explains a later time-out of the other ways.
+    /// The clearest failure of a way so far. It explains a later timeout of the other ways.
     Failed(Outage),
 }
 
@@ -71,13 +71,13 @@ impl Pace {
         *self.round_trip.lock()
     }
 
-    /// Returns a time-out. After time-outs it grows by the factors 2, 1, 4, 1, 2, 1, 8: a long
+    /// Returns a timeout. After timeouts it grows by the factors 2, 1, 4, 1, 2, 1, 8: a long
     /// attempt finds a slow link, but is late to notice the end of an outage.
     pub(crate) fn allow(&self, base_ms: u64) -> Duration {
-        let mut patience = Patience::default();
-        patience.measured(u64::try_from(self.round_trip().as_millis()).unwrap_or(u64::MAX));
+        let mut link_delay = LinkDelay::default();
+        link_delay.measured(u64::try_from(self.round_trip().as_millis()).unwrap_or(u64::MAX));
         let doublings = self.time_outs.load(Ordering::Relaxed).trailing_ones();
-        Duration::from_millis(patience.after(doublings).allow_ms(base_ms, TURN.into()))
+        Duration::from_millis(link_delay.after(doublings).allow_ms(base_ms, TURN.into()))
     }
 }
 
@@ -96,7 +96,7 @@ pub(crate) struct Race<'a> {
 }
 
 impl<'a> Race<'a> {
-    /// Returns a race whose steps have time-outs, unless it has a `report`.
+    /// Returns a race whose steps have timeouts, unless it has a `report`.
     pub(crate) fn new(pace: &'a Pace, report: Option<Report<'a>>) -> Self {
         let (queue, turn, has_tried_quic, clearest) = Default::default();
         Self { pace, report, queue, turn, has_tried_quic, clearest }
@@ -115,7 +115,7 @@ impl<'a> Race<'a> {
         }
     }
 
-    /// Reports the cause of a way that has failed before its time-out.
+    /// Reports the cause of a way that has failed before its timeout.
     pub(super) fn failed(&self, error: &Error) {
         if let Some(outage) = error.outage()
             && !matches!(error, Error::Timeout(_))

@@ -180,7 +180,7 @@ impl Network {
     }
 }
 
-/// Keeps the first six time-outs of TCP from doubling while fewer than four packets are in flight.
+/// Keeps the first six timeouts of TCP from doubling while fewer than four packets are in flight.
 /// A WebSocket then continues soon after a short outage. Other systems lack the option.
 fn repeat_evenly(stream: &tokio::net::TcpStream) {
     #[cfg(any(target_os = "linux", target_os = "android"))]

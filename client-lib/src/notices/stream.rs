@@ -14,10 +14,10 @@ use serde::Deserialize;
 use crate::Error;
 use crate::net::{Body, Http, has_type};
 
-/// Time-out for the start of the answer. A node that lags starts its answer before it has caught
+/// Timeout for the start of the answer. A node that lags starts its answer before it has caught
 /// up.
 pub(super) const HEAD_MS: u64 = 10_000;
-/// Time-out for the next bytes. A server sends at least every 15 s, so it is gone after three
+/// Timeout for the next bytes. A server sends at least every 15 s, so it is gone after three
 /// missed intervals.
 const SILENCE: Duration = Duration::from_secs(45);
 const EVENT_STREAM: &str = "text/event-stream";
@@ -76,7 +76,7 @@ async fn discover(http: &mut Http, limit: Duration) -> Result<Discovery, Error> 
 }
 
 impl Stream {
-    /// Requests the notifications after `last_id`. `limit` is the time-out
+    /// Requests the notifications after `last_id`. `limit` is the timeout
     /// for the start of each answer.
     pub(super) async fn open(
         mut http: Http,

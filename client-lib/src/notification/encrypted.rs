@@ -43,8 +43,8 @@ fn logged<T>(result: Result<T, Error>) -> Option<T> {
 async fn peek(store: Option<&Path>, id: ConversationId, end: Instant) -> Option<Peek> {
     let store = store?.to_owned();
     // The other half is for the server, whose answer has the authors.
-    let patience = BUSY.min(end.saturating_duration_since(Instant::now()) / 2);
-    logged(blocking(move || Peek::read(&store, id, patience)).await)?
+    let timeout = BUSY.min(end.saturating_duration_since(Instant::now()) / 2);
+    logged(blocking(move || Peek::read(&store, id, timeout)).await)?
 }
 
 /// Returns the notification with the texts that the device can open. The server must answer before

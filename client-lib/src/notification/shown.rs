@@ -40,15 +40,15 @@ pub(super) struct Shown {
 }
 
 impl Shown {
-    /// Waits for the lock, at most `patience`, and reads the file. A suspended process may hold the
+    /// Waits for the lock, at most `timeout`, and reads the file. A suspended process may hold the
     /// lock for long.
     ///
     /// The file is small and local, so reading it here is cheaper than a separate thread.
-    pub(super) async fn open(dir: &Path, patience: Duration) -> Result<Self, Error> {
+    pub(super) async fn open(dir: &Path, timeout: Duration) -> Result<Self, Error> {
         std::fs::create_dir_all(dir).map_err(|error| failed(dir, &error))?;
         let lock_path = dir.join("shown.lock");
         let lock = open_private(&lock_path)?;
-        let deadline = Instant::now() + patience;
+        let deadline = Instant::now() + timeout;
         while !try_lock(&lock).map_err(|error| failed(&lock_path, &error))? {
             if Instant::now() >= deadline {
                 return Err(failed(&lock_path, &ErrorKind::WouldBlock.into()));
@@ -109,7 +109,7 @@ mod tests {
 
     use super::*;
 
-    const PATIENCE: Duration = Duration::from_secs(60);
+    const TIMEOUT: Duration = Duration::from_secs(60);
 
     fn messages(seqs: &[u64]) -> Vec<NotifiedMessage> {
         let message = |seq: &u64| NotifiedMessage {
@@ -126,7 +126,7 @@ mod tests {
         let mut id = [0; 16];
         id[..2].copy_from_slice(&conversation.to_be_bytes());
         let mut messages = messages(seqs);
-        Shown::open(dir, PATIENCE).await.unwrap().take_new(ConversationId(id), &mut messages);
+        Shown::open(dir, TIMEOUT).await.unwrap().take_new(ConversationId(id), &mut messages);
         messages.iter().map(|message| message.seq.0).collect()
     }
 
@@ -173,7 +173,7 @@ mod tests {
     #[tokio::test]
     async fn waiting_for_a_held_lock_times_out() {
         let dir = tempfile::tempdir().unwrap();
-        let _held = Shown::open(dir.path(), PATIENCE).await.unwrap();
+        let _held = Shown::open(dir.path(), TIMEOUT).await.unwrap();
         assert!(Shown::open(dir.path(), Duration::from_millis(20)).await.is_err());
     }
 }

@@ -65,9 +65,9 @@ impl Shared {
 
 impl Phone {
     /// Sets the address of this device for push notifications. Call it at each start, and whenever
-    /// the system gives another token, also before a log-in and in the background.
+    /// the system gives another token, also before a login and in the background.
     ///
-    /// The phone registers the address as soon as it can, and again after each log-in. It keeps the
+    /// The phone registers the address as soon as it can, and again after each login. It keeps the
     /// secret for [`Phone::read_push`] in the app's secret store, under the name `push`.
     pub fn set_push(&self, registration: PushRegistration) {
         let before = self.shared.push.lock().registration.replace(registration.clone());

@@ -185,12 +185,12 @@ async fn a_timeout_fires_during_a_check_whose_result_serves_the_next_call() {
     let folder = tempfile::tempdir().unwrap();
     let payload = notification::payload(12, "");
     let read = |time| read_notification(&access, &payload, folder.path(), time).boxed_local();
-    let question = questions.asked_by(read(PATIENCE)).await;
+    let question = questions.asked_by(read(TIMEOUT)).await;
     let late = soon(read(Duration::from_millis(200))).await;
     assert!(!late.is_ok_and(|shown| shown.source == NotificationSource::Server));
     assert_eq!(server.state.lock().unwrap().requests, []);
     question.send(Trusted).unwrap();
-    assert_eq!(soon(read(PATIENCE)).await.unwrap().source, NotificationSource::Server);
+    assert_eq!(soon(read(TIMEOUT)).await.unwrap().source, NotificationSource::Server);
 }
 
 #[tokio::test]

@@ -40,11 +40,11 @@ use crate::{
 use fake::{ALICE, Fake, ROOM};
 use rove_client_core::storage::store::{AccountRow, Change};
 
-/// Time-out of every wait. It is much longer than any step takes, so only a hang reaches it.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// Timeout of every wait. It is much longer than any step takes, so only a hang reaches it.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 async fn soon<T>(what: impl Future<Output = T>) -> T {
-    tokio::time::timeout(PATIENCE, what).await.expect("no result within a minute")
+    tokio::time::timeout(TIMEOUT, what).await.expect("no result within a minute")
 }
 
 /// Returns a client in the state after logging in, without a call of the HTTP API.

@@ -20,7 +20,7 @@ fn access(port: u16, pin: [u8; 32]) -> NotificationAccess {
 }
 
 async fn read(access: &NotificationAccess, payload: &[u8], dir: &Path) -> Notification {
-    soon(read_notification(access, payload, dir, PATIENCE)).await.unwrap()
+    soon(read_notification(access, payload, dir, TIMEOUT)).await.unwrap()
 }
 
 fn shown(notification: &Notification) -> Vec<(u64, &str)> {

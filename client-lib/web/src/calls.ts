@@ -279,7 +279,7 @@ export interface LogIn {
   readonly invitation?: string;
   readonly displayName?: string;
   readonly checksPins?: boolean;
-  /** True if the log-in must not empty the store. */
+  /** True if the login must not empty the store. */
   readonly keeps?: boolean;
   readonly accept?: T.Risk;
 }

@@ -19,8 +19,8 @@ export type NetworkAction =
    * `origin` is the URL of a node; for `server` see `HttpRequest`. `connected` or `lost` follows.
    */
   | { type: "connect"; connection: number; origin: string; server: string; carrier: Carrier }
-  /** Asks whether a node can be reached. `knocked` follows if it answers within `waitMs`. */
-  | { type: "knock"; knock: number; node: string; origin: string; waitMs: number }
+  /** Asks whether a node can be reached. `probeAnswered` follows if it answers within `waitMs`. */
+  | { type: "probe"; probe: number; node: string; origin: string; waitMs: number }
   /** Ends a connection with its streams, or an attempt to connect. No event has to follow. */
   | { type: "disconnect"; connection: number; code: number }
   /** Opens a bidirectional stream. Streams must be opened in this order. Higher priority first. */
@@ -39,7 +39,7 @@ export type NetworkAction =
  * An event of the network. The engine ignores those of connections and streams that it has ended.
  */
 export type NetworkEvent =
-  | { type: "knocked"; knock: number; node: string }
+  | { type: "probeAnswered"; probe: number; node: string }
   /** The handshake of WebTransport begins, and with it its head start. */
   | { type: "dialing"; connection: number }
   /** A step of the handshake is complete, so the attempt deserves more time. */

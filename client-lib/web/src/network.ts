@@ -40,7 +40,7 @@ export interface Dialer {
   /** Starts to connect. It rejects with an `Obstacle` if it knows the cause. */
   dial(action: Connect, signal: AbortSignal, steps: Steps): Promise<WebTransport>;
   /** Resolves if the node answers. */
-  knock(origin: string, signal: AbortSignal): Promise<void>;
+  probe(origin: string, signal: AbortSignal): Promise<void>;
 }
 
 type Report = (event: NetworkEvent) => void;
@@ -49,7 +49,7 @@ const ignore = () => {};
 
 /** Runs QMux in a WebSocket that was opened with `SUBPROTOCOL`. */
 export function overWebSocket(socket: WebSocket): WebTransport {
-  // The server opens no streams, and chooses the idle time-out. The window has room for 64 full
+  // The server opens no streams, and chooses the idle timeout. The window has room for 64 full
   // streams, so that streams which the engine does not read cannot block the control stream.
   const config = { maxStreamsBidi: 0n, maxStreamsUni: 0n, maxIdleTimeout: 0n, maxData: 16n << 20n };
   // The types of the library lack the statistics of WebTransport, which are not used here.
@@ -98,7 +98,7 @@ export async function readBody(
 export class Network {
   readonly #connections = new Map<number, Connection>();
   readonly #streams = new Map<number, Stream>();
-  readonly #knocks = new Set<AbortController>();
+  readonly #probes = new Set<AbortController>();
 
   constructor(
     private readonly dialer: Dialer,
@@ -115,8 +115,8 @@ export class Network {
         this.#connections.set(action.connection, connection);
         return void connection.run((signal, steps) => this.dialer.dial(action, signal, steps));
       }
-      case "knock":
-        return this.#knock(action);
+      case "probe":
+        return this.#probe(action);
       case "disconnect":
         return this.#disconnect(action.connection, action.code);
       case "datagram":
@@ -140,19 +140,19 @@ export class Network {
   /** Ends all connections. */
   close(): void {
     for (const id of this.#connections.keys()) this.#disconnect(id, 0);
-    for (const knock of this.#knocks) knock.abort();
+    for (const probe of this.#probes) probe.abort();
   }
 
-  #knock({ knock, node, origin, waitMs }: Extract<NetworkAction, { type: "knock" }>): void {
+  #probe({ probe, node, origin, waitMs }: Extract<NetworkAction, { type: "probe" }>): void {
     const controller = new AbortController();
     const timer = setTimeout(() => controller.abort(), waitMs);
-    this.#knocks.add(controller);
+    this.#probes.add(controller);
     void this.dialer
-      .knock(origin, controller.signal)
-      .then(() => this.report({ type: "knocked", knock, node }), ignore)
+      .probe(origin, controller.signal)
+      .then(() => this.report({ type: "probeAnswered", probe, node }), ignore)
       .finally(() => {
         clearTimeout(timer);
-        this.#knocks.delete(controller);
+        this.#probes.delete(controller);
       });
   }
 

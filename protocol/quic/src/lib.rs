@@ -2,7 +2,7 @@
 //!
 //! - [`Connection`] implements the [transport](rove_protocol::transport) over QUIC, over
 //!   [`webtransport`] for browsers, and over a [`websocket`] where UDP is blocked.
-//! - [`config`] sets windows, limits and time-outs for both ends.
+//! - [`config`] sets windows, limits and timeouts for both ends.
 //! - [`tls`] verifies the server's certificate, by the system's roots or by pinned keys.
 //! - [`SessionStore`] stores the TLS sessions of a server for 0-RTT.
 

@@ -156,9 +156,9 @@ fn an_empty_pin_list_and_an_invalid_certificate_are_errors() {
 #[tokio::test]
 async fn a_silent_address_gets_three_times_what_it_sent_and_no_flood() {
     // Long enough for three repetitions, which would exceed the limit.
-    let patience = Duration::from_secs(3);
+    let timeout = Duration::from_secs(3);
     let mut transport = server_transport();
-    transport.max_idle_timeout(Some(patience.try_into().unwrap()));
+    transport.max_idle_timeout(Some(timeout.try_into().unwrap()));
     let server = server_with(transport);
     let client = client();
     let victim = tokio::net::UdpSocket::bind("127.0.0.1:0").await.unwrap();

@@ -93,7 +93,7 @@ impl Profiles {
         Self { profiles: List::extended(items.collect()) }
     }
 
-    /// Like [`Profiles::with_extras`], with the ids that a back end has for the accounts. Leaves
+    /// Like [`Profiles::with_extras`], with the ids that a backend has for the accounts. Leaves
     /// out all ids if there are more than [`limits::PROFILES_WITH_IDS`] profiles.
     pub fn with_user_ids(profiles: Vec<(Profile, ProfileExtras, Option<String>)>) -> Self {
         let fits = profiles.len() <= limits::PROFILES_WITH_IDS;

@@ -57,7 +57,7 @@ pub const WITH_WITHDRAWAL: u16 = 10;
 /// follow the rules for messages, and authors delete without the right to post.
 pub const WITH_JOURNAL: u16 = 10;
 
-/// The first apply version with back ends, and in which operators manage groups and have an audit
+/// The first apply version with backends, and in which operators manage groups and have an audit
 /// log.
 pub const WITH_BACKENDS: u16 = 10;
 
@@ -70,7 +70,7 @@ pub const WITH_SPREAD: u16 = 10;
 /// The first apply version in which a family of refresh tokens has one row, instead of each token.
 pub const WITH_FAMILY_ROWS: u16 = 10;
 
-/// The first apply version in which a log-in that reaches the log late cannot replace the secrets
+/// The first apply version in which a login that reaches the log late cannot replace the secrets
 /// of its repeat.
 pub const WITH_GUARDED_SECRETS: u16 = 11;
 

@@ -282,18 +282,18 @@ pub enum ConversationCommand {
     /// Changes the vaults and archives of the actor's account. The outcome is
     /// [`ConversationOutcome::Done`].
     Vault { actor: Actor, change: VaultChange },
-    /// Like a post, with or without files, that carries the verdict of its back end.
+    /// Like a post, with or without files, that carries the verdict of its backend.
     Checked { check: PostCheck, command: Box<Self> },
-    /// Changes the event table of a back end. The outcome is [`ConversationOutcome::Done`].
+    /// Changes the event table of a backend. The outcome is [`ConversationOutcome::Done`].
     EventTable { backend: AccountId, change: event_table::EventTableChange },
     /// Deletes or takes over a group. The outcome is [`ConversationOutcome::Done`].
     Group { conversation: ConversationId, change: GroupChange },
     /// Appends records to the audit log. The outcome is [`ConversationOutcome::Done`].
     Audit { batch: AuditBatch },
-    /// A request of the back end that `actor` names.
+    /// A request of the backend that `actor` names.
     App { actor: Actor, change: app::AppChange },
     /// Like `CreateDirect`, `CreateGroup` or `Import`, also within other commands. If the command
-    /// creates or imports a conversation, this conversation belongs to the back end.
+    /// creates or imports a conversation, this conversation belongs to the backend.
     OfBackend { backend: AccountId, command: Box<Self> },
     /// Erases texts that earlier apply versions have left. The outcome is
     /// [`ConversationOutcome::Done`], also if another step has come first.
@@ -370,7 +370,7 @@ pub enum Gate {
         account: AccountId,
         has_any: bool,
     },
-    /// While it is on, the posts in the conversations of this back end need its verdict.
+    /// While it is on, the posts in the conversations of this backend need its verdict.
     Check {
         backend: AccountId,
         is_on: bool,

@@ -22,7 +22,7 @@
 //! - [`marks`] gathers read positions and receipts.
 //! - [`inbox`] decides when a session gets an entry for its list of conversations, and reads it.
 //! - [`policy`] decides what users may do, and which accounts they find.
-//! - [`events`] decides which events the back end of an app gets next.
+//! - [`events`] decides which events the backend of an app gets next.
 //! - [`media`] decides where files are kept.
 //! - [`audit_queue`] holds the records of a node until they are in the audit log.
 //! - [`backup`] cuts a state into the chunks of a backup, and corrects a restored state.

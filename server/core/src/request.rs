@@ -33,7 +33,7 @@ pub struct DraftFacts {
     pub strangers: Option<Vec<AccountId>>,
     /// The voters' answer about the [picture](CommandDraft::picture).
     pub files: Option<FileCheck>,
-    /// The back end that gets a new conversation.
+    /// The backend that gets a new conversation.
     pub backend: Option<AccountId>,
 }
 

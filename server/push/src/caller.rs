@@ -17,11 +17,11 @@ use crate::webhook::signed_headers;
 
 /// Idle time after which a connection is closed. Many load balancers forget one after 60 s.
 const IDLE: Duration = Duration::from_secs(50);
-/// Limit of the idle HTTP/1.1 connections to one host: the open checks of one back end.
+/// Limit of the idle HTTP/1.1 connections to one host: the open checks of one backend.
 const IDLE_CONNECTIONS: usize = 256;
 /// The part of a reply that is read. It holds the longest message with every byte escaped in JSON.
 const MAX_REPLY: usize = 128 * 1_024;
-/// Interval and time-out of HTTP/2 pings. All calls to a host fail while its connection is dead.
+/// Interval and timeout of HTTP/2 pings. All calls to a host fail while its connection is dead.
 const PING: Duration = Duration::from_secs(5);
 
 /// Why a call has no answer. The text may be logged.

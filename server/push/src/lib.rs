@@ -12,7 +12,7 @@
 //!    attempt whether the push is still wanted, and receive the [`Verdict`].
 //! 4. [`Sender::stop`] stops all tasks.
 //!
-//! [`Caller`] makes single signed calls to an app's back end, and returns their answers.
+//! [`Caller`] makes single signed calls to an app's backend, and returns their answers.
 //! [`Proxy`] is the outgoing proxy of the process.
 //!
 //! Users supply the URLs of WebPush endpoints and webhooks. The crate connects only to public

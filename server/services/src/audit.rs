@@ -32,8 +32,8 @@ const FILE: &str = "audit-queue.json";
 /// The interval of batches, which is what a crash of the node can lose.
 const FLUSH_EVERY: Duration = Duration::from_millis(500);
 /// How long a caller waits for the log: enough for an election.
-const PATIENCE: Duration = Duration::from_secs(1);
-/// How long a caller then waits for the file: the time after which a disk counts as sick.
+const TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a caller then waits for the file: the time after which a disk counts as degraded.
 const SAVE_WITHIN: Duration = Duration::from_secs(3);
 /// The interval of writes of the file while records wait. It can have 15 MB.
 const SAVE_EVERY: Duration = Duration::from_secs(10);
@@ -99,7 +99,7 @@ impl Audit {
     /// Returns whether the records that were queued have reached the log in time.
     async fn flush(&self, kinds: &[AuditKind]) -> bool {
         let all = futures::future::join_all(kinds.iter().map(|kind| self.flush_kind(*kind)));
-        tokio::time::timeout(PATIENCE, all).await.is_ok_and(|results| !results.contains(&false))
+        tokio::time::timeout(TIMEOUT, all).await.is_ok_and(|results| !results.contains(&false))
     }
 
     async fn flush_kind(&self, kind: AuditKind) -> bool {

@@ -13,7 +13,7 @@ use rove_core::directory::{Credentials, Digest, NewToken, RefreshToken, Seal};
 use crate::config::Lifetimes;
 
 const BYTES: usize = rove_protocol::limits::SECRET;
-/// The beginning of the key of a back end. Scanners for leaked secrets can find it.
+/// The beginning of the key of a backend. Scanners for leaked secrets can find it.
 pub const KEY_PREFIX: &str = "rove_key_";
 
 /// A secret for a client. `Debug` does not show it, so that it never gets into a log.

@@ -16,7 +16,7 @@ use rove_server_services::backup::{BackupError, Key, RESTORED_CA_KEY, Repository
 use rove_server_services::config::{Config, ConfigError, METRICS_TOKEN, Source, WEB_PUSH_KEY, change_file};
 
 use super::acme::AcmeArgs;
-use super::backup::{BackupCliError, BucketArgs, patience};
+use super::backup::{BackupCliError, BucketArgs, long_retries};
 use super::init::{self, InitError};
 use super::say;
 use super::site::{self, CONFIG, Site};
@@ -106,7 +106,7 @@ pub(super) fn make_shared(args: &SharedArgs) -> Result<(), ContainerError> {
 }
 
 fn copy_from_backup(url: &str, key: &Path, SharedArgs { out, bucket, .. }: &SharedArgs) -> Result<(), BackupCliError> {
-    let files = Repository::open(&bucket.destination(url)?, Key::read(key)?, patience())?.settings_files()?;
+    let files = Repository::open(&bucket.destination(url)?, Key::read(key)?, long_retries())?.settings_files()?;
     fs::create_dir_all(out).map_err(BackupError::file(out))?;
     let same_names = ["key.pem", "cert.pem", METRICS_TOKEN].map(|name| (name, name));
     for (packed, name) in same_names.into_iter().chain([("push.pem", WEB_PUSH_KEY)]) {

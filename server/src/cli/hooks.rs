@@ -1,4 +1,4 @@
-//! `rove-server admin bot events`, `check` and `hooks`: the addresses of a back end.
+//! `rove-server admin bot events`, `check` and `hooks`: the addresses of a backend.
 
 use clap::{Args, Subcommand};
 use http::Method;

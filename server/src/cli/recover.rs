@@ -80,7 +80,7 @@ fn conversation_id(text: &str) -> Result<ConversationId, &'static str> {
 
 pub(super) fn run(args: &RecoverArgs) -> Result<(), AdminCliError> {
     let given = args.from.as_deref().zip(args.key.as_deref());
-    let repository = backup::open_at(given, &args.bucket, &args.config, backup::patience())?;
+    let repository = backup::open_at(given, &args.bucket, &args.config, backup::long_retries())?;
     let number = backup::chosen(&repository, args.backup, args.at.as_deref())?;
     let data_dir = args.config.data_dir()?;
     asked::<()>(&args.config, Method::GET, "/v1/alive", None::<&()>)?;

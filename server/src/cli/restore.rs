@@ -11,7 +11,7 @@ use rove_server_services::backup::{
 };
 use rove_server_services::config::Environment;
 
-use super::backup::{BackupCliError, BucketArgs, patience, show_progress};
+use super::backup::{BackupCliError, BucketArgs, long_retries, show_progress};
 use super::site::{free_port, host};
 use super::{installed, print, say};
 
@@ -90,17 +90,17 @@ fn nodes(text: &str) -> Result<u8, String> {
 }
 
 pub(super) fn command(args: &RestoreArgs) -> Result<(), BackupCliError> {
-    let patience = patience();
+    let retry_policy = long_retries();
     let mut placement = placement(args)?;
     Environment::of_process().use_proxy()?;
     let destination = args.bucket.destination(&args.url)?;
     let key = Key::read(&args.key)?;
-    let repository = Repository::open(&destination, key.clone(), patience.clone())?;
+    let repository = Repository::open(&destination, key.clone(), retry_policy.clone())?;
     if let Some(token) = &args.token {
         placement.founding = Founding::from_token(token, &key)?;
     }
     let number = super::backup::chosen(&repository, args.backup, args.at.as_deref())?;
-    let run = |placement: &Placement| restore(&repository, number, (placement, &patience), &mut show_progress());
+    let run = |placement: &Placement| restore(&repository, number, (placement, &retry_policy), &mut show_progress());
     let restored = match run(&placement) {
         // The package's directory may still have the data of the old node.
         Err(BackupError::TargetNotEmpty(path))

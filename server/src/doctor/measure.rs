@@ -24,7 +24,7 @@ use rove_server_node::storage::refusal;
 use rove_server_node::storage::space::space_of;
 use rove_server_node::tls::{Identity, Validity};
 use rove_server_services::address::reachable;
-use rove_server_services::backup::{BackupError, Claimant, HALF_DATA, Patience, Remembered, Repository, now_ms};
+use rove_server_services::backup::{BackupError, Claimant, HALF_DATA, Remembered, Repository, RetryPolicy, now_ms};
 use rove_server_services::config::{BackupSection, Config, Source, read_token};
 use rove_server_services::media::connect_to_bucket;
 use rove_server_services::oidc::Issuer;
@@ -273,7 +273,7 @@ fn udp_buffer() -> io::Result<usize> {
 }
 
 fn list_backups(section: &BackupSection, data_dir: &Path) -> Result<Backups, BackupError> {
-    let repository = Repository::of(section, Patience::short(CancellationToken::new()))?;
+    let repository = Repository::of(section, RetryPolicy::short(CancellationToken::new()))?;
     let check = || Claimant::new(section, data_dir, &Remembered::read(data_dir)).check(&repository);
     // The node may begin a backup between the two reads of a check.
     let since = check().or_else(|_| check())? / 1_000;

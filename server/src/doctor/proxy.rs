@@ -13,7 +13,7 @@ pub(super) async fn probe(config: &Config) -> Vec<Result<String, String>> {
         return vec![Err(error.to_string())];
     }
     let Some(proxy) = Proxy::installed() else { return Vec::new() };
-    if let Err(why) = proxy.knock().await {
+    if let Err(why) = proxy.probe().await {
         return vec![Err(why)];
     }
     let check = |url: String| async move {

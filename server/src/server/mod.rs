@@ -76,7 +76,7 @@ use stop::{Signals, StartWatch};
 
 /// How long the announcement waits for the log. A node that still replays it after that time
 /// announces its addresses anyway; `/readyz` reports when it is ready.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// How long the announcement then waits for the raise of the apply version: several elections.
 const OPENS_WITHIN: Duration = Duration::from_secs(20);
 /// The file with the secret for QUIC's connection ids and reset tokens. With it, clients notice at
@@ -557,7 +557,7 @@ impl Running {
 
     async fn ready(&self) {
         // If the node stops instead, `ready` returns too, and the caller reports it.
-        if tokio::time::timeout(PATIENCE, self.node.ready()).await.is_err() {
+        if tokio::time::timeout(TIMEOUT, self.node.ready()).await.is_err() {
             tracing::warn!("the node is still catching up; /readyz reports when it is ready");
         } else if tokio::time::timeout(OPENS_WITHIN, self.node.opened()).await.is_err() {
             tracing::warn!("the node still waits for the apply version; /readyz reports when it is ready");

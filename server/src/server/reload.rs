@@ -35,7 +35,7 @@ use tokio_util::sync::CancellationToken;
 use super::listen::Listening;
 use super::logging::{self, LogLevel};
 
-/// How long a reload waits for the data directory. A slower disk makes the node sick.
+/// How long a reload waits for the data directory. A slower disk makes the node degraded.
 const REMEMBER_WITHIN: Duration = Duration::from_secs(3);
 
 /// The warning after a reload that serves a new key whose pin was not in `next_pins`.

@@ -12,7 +12,7 @@ use crate::arena::Arena;
 use crate::nodes::{NODES, Nodes};
 use crate::recorder::PARTITIONS;
 
-/// Two election time-outs of at most 10 ticks of 50 ms each. After this time, the other nodes have
+/// Two election timeouts of at most 10 ticks of 50 ms each. After this time, the other nodes have
 /// replaced a leader that was killed or suspended.
 pub(crate) const TWO_ELECTIONS: Duration = Duration::from_secs(1);
 /// Time limit for the recovery after a kill. The goal is [`TWO_ELECTIONS`], and a long run checks

@@ -25,7 +25,7 @@ use crate::nodes::NODES;
 const BODY_BYTES: usize = 8_000;
 /// Posts before the fault and during it. After the first ones, both ends use large datagrams.
 const POSTS: u64 = 5;
-/// Each end needs a few losses and probe time-outs to notice the fault.
+/// Each end needs a few losses and probe timeouts to notice the fault.
 const ARRIVES_WITHIN: Duration = Duration::from_secs(20);
 
 pub(super) async fn client_paths(arena: &mut Arena, until: Instant) -> Result<Fired, String> {

@@ -22,7 +22,7 @@ pub(super) const CATCHES_UP_WITHIN: Duration = Duration::from_secs(60);
 const PACED: Rule = Rule { rate: 4_000_000, ..Rule::OPEN };
 /// The rate of F26. The posts alone need more than this.
 const SLOW: Rule = Rule { rate: 256_000, ..Rule::OPEN };
-/// How long the link stays slow after a snapshot has started: many election time-outs.
+/// How long the link stays slow after a snapshot has started: many election timeouts.
 const HOLDS: Duration = Duration::from_secs(6);
 
 const BEGUN: &str = "receiving a snapshot";

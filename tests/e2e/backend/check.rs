@@ -1,4 +1,4 @@
-//! The check before delivery, while back ends and nodes fail.
+//! The check before delivery, while backends and nodes fail.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
@@ -9,7 +9,7 @@ use rove_push_fakes::Fault;
 use rove_tests::cluster::edit;
 use rove_tests::http3::metric;
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{Cluster, Server, answered, until, within_patience};
+use rove_tests::{Cluster, Server, answered, until, within_timeout};
 use serde_json::{Value, json};
 use tokio::task::block_in_place;
 
@@ -19,12 +19,12 @@ use crate::bots::admin;
 
 /// Returns whether a post was delivered. The only other outcome is `Forbidden`.
 pub(crate) async fn is_delivered(post: Result<PostHandle, Error>) -> bool {
-    let outcome = within_patience("the outcome of a post", post.unwrap().outcome()).await.unwrap();
+    let outcome = within_timeout("the outcome of a post", post.unwrap().outcome()).await.unwrap();
     assert!(matches!(outcome, Outcome::Posted { .. } | Outcome::Refused(ErrorCode::Forbidden)), "{outcome:?}");
     matches!(outcome, Outcome::Posted { .. })
 }
 
-/// Creates the back end `rides`, and Ria in a conversation whose stream is open.
+/// Creates the backend `rides`, and Ria in a conversation whose stream is open.
 async fn ride(server: &Server) -> (App, Client, Conversation) {
     let app = App::create(server, "rides");
     let ria = app.client(server, "ria").await;

@@ -10,7 +10,7 @@ use rove_client::{
 };
 use rove_protocol::registry::ErrorCode;
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{Server, until, within_patience};
+use rove_tests::{Server, until, within_timeout};
 use serde_json::{Value, json};
 
 use super::receiver::Receiver;
@@ -51,7 +51,7 @@ async fn follow<T: Clone + Send + Sync + 'static>(
     wanted: impl Fn(&[T]) -> bool,
 ) {
     while !wanted(list) {
-        for change in within_patience("a change of the feed", feed.next()).await.unwrap() {
+        for change in within_timeout("a change of the feed", feed.next()).await.unwrap() {
             change.apply(list);
         }
     }

@@ -1,4 +1,4 @@
-//! The conversations of a back end, and their members.
+//! The conversations of a backend, and their members.
 
 use std::collections::BTreeSet;
 

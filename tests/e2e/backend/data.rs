@@ -6,7 +6,7 @@ use rove_client::{Client, Conversation, CustomData, Error, Outcome, PostHandle, 
 use rove_protocol::limits;
 use rove_tests::files::containing;
 use rove_tests::people::{alice_and_bob, open, sign_up, sign_up_with};
-use rove_tests::{Server, until, within_patience};
+use rove_tests::{Server, until, within_timeout};
 use serde_json::{Value, json};
 
 use super::{App, log_in};
@@ -16,7 +16,7 @@ fn card(word: &str) -> CustomData {
 }
 
 async fn posted(post: Result<PostHandle, Error>) -> Seq {
-    match within_patience("the outcome", post.unwrap().outcome()).await.unwrap() {
+    match within_timeout("the outcome", post.unwrap().outcome()).await.unwrap() {
         Outcome::Posted { seq, .. } => Ok(seq),
         Outcome::Refused(code) => Err(code),
     }

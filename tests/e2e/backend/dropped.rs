@@ -6,7 +6,7 @@ use rove_client::{Attachment, Client, Content, CustomData, Delivery, Filter, Pos
 use rove_tests::files::containing;
 use rove_tests::people::{open, sign_up, sign_up_with};
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Server, until, within_patience};
+use rove_tests::{Server, until, within_timeout};
 
 /// In lower case, as the index of the search has it.
 const SECRET: &str = "q7zx2kpw9vlm4rty";
@@ -56,7 +56,7 @@ async fn rove_8_9_4_a_group_leaves_the_disks_of_present_and_former_members() {
 
     delete(&server, id);
     while !items.is_empty() {
-        within_patience("no items", feed.next()).await.unwrap().into_iter().for_each(|change| change.apply(&mut items));
+        within_timeout("no items", feed.next()).await.unwrap().into_iter().for_each(|change| change.apply(&mut items));
     }
     server.pause();
     let away = open(store("away")).await;
@@ -93,7 +93,7 @@ async fn rove_8_9_4_an_encrypted_group_shows_deleted_messages_in_the_archive() {
             chat.items(50).await.unwrap().iter().any(|item| item.seq == Some(seq) && item.content == Content::Deleted)
         };
         until("a deleted message", is_deleted).await;
-        within_patience("the end of the log", chat.client().decrypted()).await.unwrap();
+        within_timeout("the end of the log", chat.client().decrypted()).await.unwrap();
         assert_eq!(chat.client().conversation_list_of(Filter::Archived)[0].title, "Family");
     }
 }

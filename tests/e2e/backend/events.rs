@@ -1,4 +1,4 @@
-//! The events of a back end on one node: their JSON, cursors, the webhook, and gaps.
+//! The events of a backend on one node: their JSON, cursors, the webhook, and gaps.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::bots::admin;
 
 pub(super) const DAY: Duration = Duration::from_secs(86_400);
 
-/// A back end that reads with a cursor.
+/// A backend that reads with a cursor.
 #[derive(Clone, Default)]
 pub(super) struct Poller {
     after: String,
@@ -74,7 +74,7 @@ pub(super) fn status(code: u16) -> Fault {
     Fault::Status(code, None, String::new())
 }
 
-/// Opens a conversation as the back end has described it, and waits for its events.
+/// Opens a conversation as the backend has described it, and waits for its events.
 pub(super) async fn open(client: &Client, described: &Value) -> Conversation {
     let chat = client.open_conversation(described["id"].as_str().unwrap().parse().unwrap()).await.unwrap();
     wait_for_events(&chat, rove_client::ids::Seq(described["last_seq"].as_u64().unwrap())).await;
@@ -85,7 +85,7 @@ fn column(events: &[Value], field: &str) -> Value {
     events.iter().map(|event| event[field].clone()).collect()
 }
 
-/// A node with a back end, its webhook, and the conversation `ride` with the user `ria`.
+/// A node with a backend, its webhook, and the conversation `ride` with the user `ria`.
 struct World {
     server: Server,
     app: App,

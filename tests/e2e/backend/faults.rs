@@ -9,7 +9,7 @@ use rove_protocol::registry::ErrorCode;
 use rove_push_fakes::Fault;
 use rove_tests::api::Api;
 use rove_tests::talk::texts;
-use rove_tests::{Cluster, Server, until, within_patience};
+use rove_tests::{Cluster, Server, until, within_timeout};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::sync::watch;
@@ -104,7 +104,7 @@ impl World {
             });
         }
         let wanted = 1 + (self.rides + 7) % (3 * RIDES - 1);
-        within_patience("some answers", answers.subscribe().wait_for(|count| *count >= wanted)).await.unwrap();
+        within_timeout("some answers", answers.subscribe().wait_for(|count| *count >= wanted)).await.unwrap();
         tasks
     }
 
@@ -136,7 +136,7 @@ impl World {
         block_in_place(|| start(self.cluster.node_mut(node)));
         self.poller.read(&self.app, self.cluster.node(node)).await;
         for (post, text) in posts {
-            match within_patience("the outcome of a post", post.outcome()).await.unwrap() {
+            match within_timeout("the outcome of a post", post.outcome()).await.unwrap() {
                 Outcome::Posted { .. } if !text.contains(BANNED) => self.allowed.push(text),
                 Outcome::Refused(ErrorCode::Forbidden) if text.contains(BANNED) => {}
                 outcome => panic!("{text}: {outcome:?}"),

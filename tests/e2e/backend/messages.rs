@@ -1,4 +1,4 @@
-//! A back end posts, edits, deletes and reads messages.
+//! A backend posts, edits, deletes and reads messages.
 
 use bytes::Bytes;
 use http::Method;

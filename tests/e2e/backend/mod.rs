@@ -1,4 +1,4 @@
-//! The back end of an app: its keys, its routes, and the calls that it gets.
+//! The backend of an app: its keys, its routes, and the calls that it gets.
 
 #![allow(
     clippy::expect_used,
@@ -47,7 +47,7 @@ use serde_json::{Value, json};
 
 use crate::bots::admin;
 
-/// A back end with one of its keys.
+/// A backend with one of its keys.
 #[derive(Clone)]
 pub(crate) struct App {
     pub(crate) key: String,

@@ -1,4 +1,4 @@
-//! Tests the switches of the policy, and the profiles that a back end's users can see.
+//! Tests the switches of the policy, and the profiles that a backend's users can see.
 
 use std::collections::BTreeSet;
 

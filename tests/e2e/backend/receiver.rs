@@ -1,4 +1,4 @@
-//! The server of a back end, which receives the calls of its hooks.
+//! The server of a backend, which receives the calls of its hooks.
 
 use std::path::Path;
 use std::sync::{Arc, Mutex};
@@ -40,7 +40,7 @@ impl Receiver {
         crate::push::world::config(dir, "preview = true", &[self.section(dir)])
     }
 
-    /// Sets the hook `events` or `check` of a back end.
+    /// Sets the hook `events` or `check` of a backend.
     pub(crate) fn hook(&self, server: &Server, kind: &str, backend: &str, flags: &[&str]) {
         let url = format!("{}/{kind}", self.server.url());
         let file = tempfile::NamedTempFile::new().unwrap();

@@ -15,7 +15,7 @@ use rove_tests::people::{PASSWORD, sign_up};
 use rove_tests::person::Person;
 use rove_tests::raw::text_post;
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Server, answered, until, within_patience};
+use rove_tests::{Server, answered, until, within_timeout};
 use serde_json::{Value, json};
 
 use super::App;
@@ -88,7 +88,7 @@ async fn try_raw(server: &Server, receiver: &Receiver, id: ConversationId, [auth
 async fn notices(mut stream: Notifications) -> String {
     let mut all = Vec::new();
     while !all.last().is_some_and(|notice: &String| notice.contains(ALLOWED)) {
-        all.push(format!("{:?}", within_patience("a notice", stream.next()).await.unwrap()));
+        all.push(format!("{:?}", within_timeout("a notice", stream.next()).await.unwrap()));
     }
     all.concat()
 }

@@ -8,7 +8,7 @@ use super::App;
 use crate::bots::admin;
 
 const SCOPES: [&str; 7] = ["users", "tokens", "read", "conversations", "post", "act", "events"];
-/// Every text of the first back end contains this.
+/// Every text of the first backend contains this.
 const SECRET: &str = "private";
 
 struct Route {
@@ -25,7 +25,7 @@ impl Route {
     }
 }
 
-/// Returns a valid request about the first back end's objects for each route.
+/// Returns a valid request about the first backend's objects for each route.
 async fn routes(server: &Server, conversation: &str, seq: &Value, file: &str) -> Vec<Route> {
     let document = http3::get(server, "/openapi.json").await.1;
     let mut routes = Vec::new();
@@ -96,7 +96,7 @@ async fn every_route_needs_its_scope_a_valid_key_and_its_own_objects() {
         }
     }
 
-    // These two create objects of the other back end, under the same names.
+    // These two create objects of the other backend, under the same names.
     let creates = |route: &Route| ["PUT users/ria", "PUT conversations/ride"].contains(&route.line.as_str());
     routes.sort_by_key(creates);
     let food = App::create(&server, "food");

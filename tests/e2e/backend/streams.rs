@@ -3,7 +3,7 @@
 use rove_client::{Client, Conversation, Feed, StreamedMessage};
 use rove_tests::http3::metric;
 use rove_tests::talk::texts;
-use rove_tests::{Cluster, Server, until, within_patience};
+use rove_tests::{Cluster, Server, until, within_timeout};
 use serde_json::{Value, json};
 use tokio::task::block_in_place;
 
@@ -28,7 +28,7 @@ impl Reader {
     /// Waits for these texts. Fails if a text is no beginning of `whole`.
     async fn sees(&mut self, wanted: &[&str], whole: &str) {
         while !self.shown.iter().map(|message| &message.text).eq(wanted) {
-            for change in within_patience("a piece", self.feed.next()).await.unwrap() {
+            for change in within_timeout("a piece", self.feed.next()).await.unwrap() {
                 change.apply(&mut self.shown);
             }
             assert!(self.shown.iter().all(|message| whole.starts_with(&message.text)), "{:?}", self.shown);
@@ -104,7 +104,7 @@ async fn no_text_is_posted_that_a_restarted_majority_may_have_cut() {
     assert_eq!(status, 409, "{answer}");
     // The paused node may still have got the last piece. A node whose links are not up yet misses
     // the repeat, and is then still unsure, so a backend repeats after each gap.
-    within_patience("the end of the stream", async {
+    within_timeout("the end of the stream", async {
         while status == 409 {
             let offset = usize::try_from(answer["offset"].as_u64().unwrap()).unwrap();
             app.must(cluster.node(1), STREAM, piece(offset, &"one two"[offset..])).await;

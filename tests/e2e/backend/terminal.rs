@@ -1,8 +1,8 @@
-//! `rove` as the device of a back end's user.
+//! `rove` as the device of a backend's user.
 
 use std::process::Stdio;
 
-use rove_tests::{Rove, Server, until, within_patience};
+use rove_tests::{Rove, Server, until, within_timeout};
 use serde_json::{Value, json};
 
 use super::App;
@@ -68,9 +68,9 @@ async fn the_terminal_has_data_and_signals_and_explains_the_policy() {
     }
 
     let mut tail = start(&ria, "tail #Ride --after 0");
-    within_patience("an event", tokio::io::AsyncReadExt::read_u8(tail.stdout.as_mut().unwrap())).await.unwrap();
+    within_timeout("an event", tokio::io::AsyncReadExt::read_u8(tail.stdout.as_mut().unwrap())).await.unwrap();
     app.must(&server, "DELETE conversations/81", Value::Null).await;
-    let ended = within_patience("the end of tail", tail.wait_with_output()).await.unwrap();
+    let ended = within_timeout("the end of tail", tail.wait_with_output()).await.unwrap();
     assert!(
         ended.status.code() == Some(5) && String::from_utf8_lossy(&ended.stderr).contains("was deleted"),
         "{ended:?}"

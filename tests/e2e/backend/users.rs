@@ -1,4 +1,4 @@
-//! The users of a back end, their tokens and their unread counts.
+//! The users of a backend, their tokens and their unread counts.
 
 use std::collections::BTreeSet;
 

@@ -23,7 +23,7 @@ pub(crate) mod world;
 use rove_tests::files::copy;
 use rove_tests::people::sign_up;
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{Cluster, within_patience};
+use rove_tests::{Cluster, within_timeout};
 use serde_json::Value;
 
 fn ready(status: &Value) -> usize {
@@ -36,7 +36,7 @@ async fn a_cluster_is_restored_from_copies_of_two_nodes() {
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(dir.path());
     let (alice, bob) = tokio::join!(sign_up(cluster.node(1), "alice"), sign_up(cluster.node(2), "bob"));
-    let id = within_patience("a conversation", alice.create_direct("bob")).await.unwrap();
+    let id = within_timeout("a conversation", alice.create_direct("bob")).await.unwrap();
     let (at_alice, at_bob) = tokio::join!(alice.open_conversation(id), bob.open_conversation(id));
     let at_alice = at_alice.unwrap();
     let at_bob = at_bob.unwrap();
@@ -60,7 +60,7 @@ async fn a_cluster_is_restored_from_copies_of_two_nodes() {
     say(&at_alice, "lost").await;
     let lost = say(&at_bob, "lost, too").await;
     wait_for_events(&at_alice, lost).await;
-    within_patience("Alice's device going offline", alice.pause()).await.unwrap();
+    within_timeout("Alice's device going offline", alice.pause()).await.unwrap();
 
     tokio::task::block_in_place(|| {
         for node in cluster.ids() {
@@ -84,7 +84,7 @@ async fn a_cluster_is_restored_from_copies_of_two_nodes() {
     }
     let seq = say(&at_bob, "three").await;
     assert!(seq > lost);
-    within_patience("Alice's device connecting", alice.resume()).await.unwrap();
+    within_timeout("Alice's device connecting", alice.resume()).await.unwrap();
     let last = say(&at_alice, "from Alice").await;
 
     let starting = cluster.node(3).begin();
@@ -101,7 +101,7 @@ async fn a_cluster_is_restored_from_copies_of_two_nodes() {
         wait_for_events(conversation, last).await;
         assert_eq!(texts(conversation).await, ["before", "one", "two", "three", "from Alice"]);
     }
-    let devices = within_patience("a request with a token", alice.devices()).await.unwrap();
+    let devices = within_timeout("a request with a token", alice.devices()).await.unwrap();
     assert_eq!(devices.len(), 1);
     drop((alice, bob));
 }

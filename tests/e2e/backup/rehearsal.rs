@@ -9,7 +9,7 @@ use rove_tests::people::{PASSWORD, alice_and_bob, sign_up};
 use rove_tests::person::Person;
 use rove_tests::raw::Raw;
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{Cluster, Server, until, within_patience};
+use rove_tests::{Cluster, Server, until, within_timeout};
 use tokio::task::block_in_place;
 
 use super::world::{at, from_manual, has_journal, is_healthy, run, serve, tree, warns};
@@ -116,7 +116,7 @@ async fn rove_6_2_12_old_nodes_take_no_post_after_a_restore() {
     let _control = raw.stream(StreamType::Control, &hello).await;
     assert_eq!(raw.close_code().await, ErrorCode::Unavailable);
     block_in_place(|| new.restart());
-    _ = within_patience("the post", post.outcome()).await.unwrap();
+    _ = within_timeout("the post", post.outcome()).await.unwrap();
     wait_for_events(&chat, say(&chat, "four").await).await;
     assert_eq!(texts(&chat).await, ["one", "two", "three", "four"]);
 }

@@ -10,7 +10,7 @@ use rove_tests::people::sign_up;
 use rove_tests::person::Person;
 use rove_tests::talk::say;
 use rove_tests::tools;
-use rove_tests::{Cluster, Server, until, within_patience};
+use rove_tests::{Cluster, Server, until, within_timeout};
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, BufReader, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
@@ -200,7 +200,7 @@ async fn the_example_bot_answers_and_refuses_a_wrong_signature() {
         .spawn()
         .unwrap();
     let mut lines = BufReader::new(python.stdout.take().unwrap()).lines();
-    let line = within_patience("the port of the bot", lines.next_line()).await.unwrap().unwrap();
+    let line = within_timeout("the port of the bot", lines.next_line()).await.unwrap().unwrap();
     let address = format!("127.0.0.1:{}", line.rsplit(' ').next().unwrap());
     let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
     let forged = format!("Rove-Signature: t={now},v1={}", "0".repeat(64));

@@ -4,7 +4,7 @@
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use rove_tests::{Rove, Server, within_patience};
+use rove_tests::{Rove, Server, within_timeout};
 use serde_json::Value;
 
 use crate::messages::chat::profile;
@@ -28,7 +28,7 @@ async fn the_trace_shows_a_restart_of_the_server() {
 
     let pid = printing.child.id().expect("it runs");
     kill(Pid::from_raw(pid.cast_signed()), Signal::SIGINT).unwrap();
-    let status = within_patience("the end of the command", printing.child.wait()).await.unwrap();
+    let status = within_timeout("the end of the command", printing.child.wait()).await.unwrap();
     assert!(status.success(), "{status}");
 }
 

@@ -11,13 +11,13 @@ use rove_protocol::registry::{ContentType, Method};
 use rove_tests::people::logged_in;
 use rove_tests::person::Person;
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Server, http3, within_patience};
+use rove_tests::{Server, http3, within_timeout};
 use serde_json::{Value, json};
 
 use super::{World, encrypted_direct, open};
 
 pub(super) async fn posted(post: Result<PostHandle, rove_client::Error>) -> Seq {
-    match within_patience("the acknowledgement", post.unwrap().outcome()).await.unwrap() {
+    match within_timeout("the acknowledgement", post.unwrap().outcome()).await.unwrap() {
         Outcome::Posted { seq, .. } => seq,
         Outcome::Refused(code) => panic!("the post was refused: {code}"),
     }
@@ -125,7 +125,7 @@ async fn search(client: &Client, mut query: SearchQuery) -> Vec<String> {
     let client = client.accepting(Risk::Disclosure);
     let mut texts = Vec::new();
     loop {
-        let step = within_patience("a step of the search", client.search_history(&query)).await.unwrap();
+        let step = within_timeout("a step of the search", client.search_history(&query)).await.unwrap();
         assert!(step.messages.len() <= query.limit && step.partial.is_none(), "{step:?}");
         texts.extend(step.messages.iter().map(|found| found.item.text().unwrap().to_owned()));
         let Some(next) = step.next else { return texts };
@@ -186,7 +186,7 @@ async fn rove_12_2_2_a_search_in_an_encrypted_chat_stays_on_the_device() {
     bob.close().await;
     say(&at_alice, "boat 2").await;
     let bob = world.reopen("bob").await;
-    within_patience("the newest message", bob.decrypted()).await.unwrap();
+    within_timeout("the newest message", bob.decrypted()).await.unwrap();
     let searches = async || http3::metric(&world.server, "rove_search_duration_seconds_count").await;
     let within = query("boat", |query| (query.conversation, query.limit) = (Some(at_alice.id()), 1));
     assert_eq!(search(&bob, within).await, ["boat 2", "boat 1"]);
@@ -200,7 +200,7 @@ async fn exported(client: &Client) -> Vec<Value> {
     let mut lines = Vec::<Value>::new();
     let mut after = None;
     loop {
-        let page = within_patience("a page", client.export(after.as_deref())).await.unwrap();
+        let page = within_timeout("a page", client.export(after.as_deref())).await.unwrap();
         lines.extend(page.lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()));
         after = page.next;
         if after.is_none() {
@@ -251,7 +251,7 @@ async fn rove_6_12_4_words_after_an_at_sign_stay_on_the_device() {
     carol.set_name("Caroline Miller").await.unwrap();
     let id = alice.create_encrypted_group("secret", &[bob.account(), carol.account()]).await.unwrap();
     let at_bob = open(&bob, id).await;
-    within_patience("the list", bob.synced()).await.unwrap();
+    within_timeout("the list", bob.synced()).await.unwrap();
     let found = async |text: &str| {
         let found = bob.find_people(text, PeopleOptions::new(Some(id), 0, 20)).await.unwrap();
         found.people.into_iter().map(|person| person.info.handle).collect::<Vec<_>>()
@@ -282,7 +282,7 @@ async fn threads_pins_replies_and_forwards_have_their_texts() {
     let forwarded = posted(at_alice.forward_files(&plain, menu).await).await;
 
     let bob = world.reopen("bob").await;
-    let threads = within_patience("the threads", bob.followed_threads(5)).await.unwrap();
+    let threads = within_timeout("the threads", bob.followed_threads(5)).await.unwrap();
     let texts = [&threads[0].message, &threads[0].last_reply].map(|item| item.as_ref().unwrap().text());
     assert_eq!(texts, [Some("lunch?"), Some("at noon")]);
     let at_bob = open(&bob, at_alice.id()).await;

@@ -167,7 +167,7 @@ impl Taker {
                 tokio::time::sleep(std::time::Duration::from_millis(50)).await;
             }
         };
-        within_patience("the answer", answer).await
+        within_timeout("the answer", answer).await
     }
 }
 

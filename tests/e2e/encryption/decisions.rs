@@ -9,7 +9,7 @@ use crate::messages::healing::{back_up, restore};
 use crate::terminal::window::Window;
 
 async fn is_logged_out(world: &World, device: &str) -> bool {
-    within_patience("the server's answer", world.reopen(device).await.synced()).await.is_err()
+    within_timeout("the server's answer", world.reopen(device).await.synced()).await.is_err()
 }
 
 fn reports(world: &World) -> String {
@@ -52,7 +52,7 @@ async fn a_new_login_repeats_the_removals_of_a_password_change() {
     phone.close().await;
     restore(&mut world.server, world.dir.path());
     let lost = world.reopen("phone").await;
-    within_patience("the refusal", lost.synced()).await.unwrap_err();
+    within_timeout("the refusal", lost.synced()).await.unwrap_err();
     lost.close().await;
     let phone = world.log_in("otto", "phone").await;
     phone.synced().await.unwrap();

@@ -71,7 +71,7 @@ async fn a_closed_app_gets_its_messages_and_counts_no_commits() {
     // The second round counts the stored events.
     for _ in 0..2 {
         let bob = world.reopen("bob").await;
-        within_patience("the messages", bob.decrypted()).await.unwrap();
+        within_timeout("the messages", bob.decrypted()).await.unwrap();
         let summary = bob.summary(a.id()).unwrap();
         assert_eq!((summary.unread, summary.last.unwrap().text()), (2, Some("two")));
         assert_eq!(found(&bob, "two").await, [second]);
@@ -173,7 +173,7 @@ async fn a_request_opens_and_so_do_the_messages_after_a_block() {
     bob.close().await;
     say(&a, "please").await;
     let bob = world.reopen("bob").await;
-    within_patience("the request's messages", bob.decrypted()).await.unwrap();
+    within_timeout("the request's messages", bob.decrypted()).await.unwrap();
     assert_eq!(bob.summary(id).unwrap().last.unwrap().text(), Some("please"));
     let b = open(&bob, id).await;
     bob.accept(id).await.unwrap();

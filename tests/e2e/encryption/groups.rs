@@ -62,7 +62,7 @@ async fn an_invited_account_reads_from_its_acceptance_on() {
     let a = open(&alice, id).await;
     say(&a, "not yet").await;
     until("the invitation", async || bob.summary(id).is_some()).await;
-    within_patience("the end of the reading", bob.decrypted()).await.unwrap();
+    within_timeout("the end of the reading", bob.decrypted()).await.unwrap();
     bob.accept(id).await.unwrap();
     say(&a, "now").await;
     shows(&open(&bob, id).await, &["now"]).await;

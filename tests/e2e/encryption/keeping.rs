@@ -1,4 +1,4 @@
-//! The store through revocations, log-ins and log-outs.
+//! The store through revocations, logins and log-outs.
 
 use rove_client::ids::DeviceId;
 use rove_client::{EncryptionStatus, LossReason, Proof};

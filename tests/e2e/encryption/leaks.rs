@@ -18,7 +18,7 @@ use rove_push_fakes::{Fcm, Http, WebPush, Webhook};
 use rove_tests::cluster::edit;
 use rove_tests::server::run;
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Cluster, Rove, http3, people, until, within_patience};
+use rove_tests::{Cluster, Rove, http3, people, until, within_timeout};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::task::block_in_place;
@@ -142,7 +142,7 @@ impl Services {
                 groups.iter().map(|group| (group.at_alice.id().to_string(), group.last.0)).collect();
             let mut pushes = String::new();
             while !awaited.is_empty() {
-                let push = within_patience("the last pushes", self.next(sleeper)).await;
+                let push = within_timeout("the last pushes", self.next(sleeper)).await;
                 // FCM has only strings.
                 let content = push["content"].as_str().map_or(push["content"].clone(), |text| text.parse().unwrap());
                 awaited.retain(|(id, seq)| content["conversation"] != *id || content["seq"] != *seq);
@@ -160,7 +160,7 @@ async fn kill_reader(profile: &Path, group: &mut Group) {
     let mut tail = tail.stdin(Stdio::null()).stdout(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
     let mut lines = BufReader::new(tail.stdout.take().unwrap()).lines();
     let awaited = format!("{}text {}", group.mark, group.texts.len() + 2);
-    let kill = within_patience("a new message in the terminal", async {
+    let kill = within_timeout("a new message in the terminal", async {
         while !lines.next_line().await.unwrap().expect("rove tail runs").contains(&awaited) {}
         tail.kill().await.unwrap();
     });

@@ -121,7 +121,7 @@ async fn a_linked_device_shows_the_history_everywhere() {
     assert_eq!(shown(&at_phone).await, ["attached", "zebra herd"]);
     assert_eq!(shown(&open(&phone, left).await).await, ["before she left"]);
     while items.iter().filter_map(TimelineItem::text).ne(["attached", "zebra herd"]) {
-        let changes = within_patience("the history in the feed", feed.next()).await.unwrap();
+        let changes = within_timeout("the history in the feed", feed.next()).await.unwrap();
         for change in changes {
             change.apply(&mut items);
         }
@@ -211,7 +211,7 @@ async fn an_interrupted_import_of_a_long_log_ends_by_itself() {
         assert!(import.as_mut().poll(context).is_pending(), "the import has ended too early");
         if is_halfway() { Poll::Ready(()) } else { Poll::Pending }
     });
-    within_patience("the first chunk", halfway).await;
+    within_timeout("the first chunk", halfway).await;
     drop(import);
     let partly = shown(&open(&new, at_bob.id()).await).await;
     assert!(partly.len() > 200 && partly[0] == "<before>" && texts.ends_with(&partly[1..]), "{partly:?}");

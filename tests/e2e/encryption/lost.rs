@@ -21,7 +21,7 @@ async fn keeps(conversation: &Conversation, expected: &[&str]) {
         }
     };
     // The assertion shows the difference.
-    _ = tokio::time::timeout(PATIENCE, arrived).await;
+    _ = tokio::time::timeout(TIMEOUT, arrived).await;
     assert_eq!(lost(), expected);
 }
 
@@ -164,7 +164,7 @@ async fn a_running_app_follows_a_restore_in_list_timeline_and_warning() {
     alice.close().await;
     let mut until_last = async |text| {
         while items.iter().rev().find_map(TimelineItem::text) != Some(text) {
-            for change in within_patience(text, feed.next()).await.unwrap() {
+            for change in within_timeout(text, feed.next()).await.unwrap() {
                 change.apply(&mut items);
             }
         }

@@ -38,7 +38,7 @@ use rove_client::{
 };
 use rove_tests::people::{PASSWORD, sign_up_with};
 use rove_tests::talk::say;
-use rove_tests::{PATIENCE, Server, until, within_patience};
+use rove_tests::{Server, TIMEOUT, until, within_timeout};
 use tokio::task::block_in_place;
 
 /// A server, and a folder for the stores of devices.
@@ -133,7 +133,7 @@ async fn shows(conversation: &Conversation, expected: &[&str]) {
         }
     };
     // The assertion shows the difference.
-    _ = tokio::time::timeout(PATIENCE, arrived).await;
+    _ = tokio::time::timeout(TIMEOUT, arrived).await;
     assert_eq!(shown(conversation).await, expected, "at {}", conversation.client().handle());
 }
 
@@ -143,7 +143,7 @@ async fn notices(conversation: &Conversation) -> Vec<EncryptionNotice> {
 
 /// Waits until the server has stored a post.
 async fn posted(post: PostHandle) -> Seq {
-    match within_patience("the outcome of a post", post.outcome()).await.unwrap() {
+    match within_timeout("the outcome of a post", post.outcome()).await.unwrap() {
         Outcome::Posted { seq, .. } => seq,
         Outcome::Refused(code) => panic!("the post was refused: {code}"),
     }

@@ -1,4 +1,4 @@
-//! Unsent posts and drafts through log-outs and log-ins, and the content of the export.
+//! Unsent posts and drafts through log-outs and logins, and the content of the export.
 
 use rove_client::registry::{NotifyLevel, Role};
 use rove_client::{Attachment, Flag, LinkOptions, PostOptions, SettingChange, UnsentKind};

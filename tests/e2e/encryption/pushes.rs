@@ -16,7 +16,7 @@ use rove_push_fakes::{Http, Webhook};
 use rove_tests::people::{self, logged_in, sign_up_with};
 use rove_tests::person::Person;
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Server, http3, within_patience};
+use rove_tests::{Server, http3, within_timeout};
 use serde_json::{Value, json};
 
 use super::around::{posted, send_file};
@@ -79,7 +79,7 @@ impl World {
 async fn lines(access: &NotificationAccess, push: &Value) -> Vec<String> {
     let dir = tempfile::tempdir().unwrap();
     let payload = push.to_string();
-    let read = read_notification(access, payload.as_bytes(), dir.path(), rove_tests::PATIENCE).await.unwrap();
+    let read = read_notification(access, payload.as_bytes(), dir.path(), rove_tests::TIMEOUT).await.unwrap();
     read.messages.iter().map(|message| format!("{}: {}", message.from, message.text)).collect()
 }
 
@@ -127,13 +127,13 @@ async fn rove_7_9_4_an_encrypted_request_notifies_without_its_text() {
     bob.close().await;
     let at_alice = open(&alice, alice.create_direct("bob").await.unwrap()).await;
     at_alice.encrypt().await.unwrap();
-    within_patience("the setting", alice.synced()).await.unwrap();
+    within_timeout("the setting", alice.synced()).await.unwrap();
     let seq = say(&at_alice, "hello, stranger").await;
     assert_eq!(world.pushed(seq, &[seq]).await["title"], "alice");
 
     let mut notices = Notifications::open(Options::new(world.store("bob")), None).await.unwrap();
     loop {
-        if let Notice::Conversation(notice) = within_patience("a notice", notices.next()).await.unwrap()
+        if let Notice::Conversation(notice) = within_timeout("a notice", notices.next()).await.unwrap()
             && notice.head == seq
         {
             return assert_eq!((notice.unread, notice.preview), (1, None));

@@ -151,7 +151,7 @@ async fn a_post_waits_for_the_consent_to_a_new_reader_unless_the_app_accepts_all
     verify(&alice).await;
 
     let eve = add("eve").await;
-    let outcome = within_patience("the outcome", group.post("okapi").await.unwrap().outcome()).await;
+    let outcome = within_timeout("the outcome", group.post("okapi").await.unwrap().outcome()).await;
     assert_eq!((risk_of(outcome), group.queued()), (Some(Risk::NewReader), 1));
     group.accept_readers(&[eve.account()]).await.unwrap();
     shows(&group, &["hello", "okapi"]).await;

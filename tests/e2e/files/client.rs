@@ -14,7 +14,7 @@ use hyper::body::{Body, Frame, Incoming};
 use hyper::client::conn::{http1, http2};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use rove_quic::Trust;
-use rove_tests::{Server, answered, within_patience};
+use rove_tests::{Server, answered, within_timeout};
 use serde_json::Value;
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
@@ -81,7 +81,7 @@ impl Http {
         let length = body.len().to_string();
         let fields = [fields, &[("content-length", &length)]].concat();
         let body = futures::stream::iter(Some(body).filter(|body| !body.is_empty())).boxed();
-        within_patience("a response", async { self.send(method, path, &fields, body).await?.whole().await }).await
+        within_timeout("a response", async { self.send(method, path, &fields, body).await?.whole().await }).await
     }
 
     /// Sends a request, and returns when the head of the response has arrived.

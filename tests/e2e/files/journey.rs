@@ -8,7 +8,7 @@ use rove_client::{Attachment, Client, Conversation, Options, PostOptions, StoreL
 use rove_tests::network::Network;
 use rove_tests::people::PASSWORD;
 use rove_tests::talk::say;
-use rove_tests::{Server, answered, sign_up, within_patience};
+use rove_tests::{Server, answered, sign_up, within_timeout};
 
 use super::library::{World, content, group, received, send};
 
@@ -28,12 +28,12 @@ async fn upload_with_interruptions(size: usize) {
     let sent = world.alice.send_files(vec![Attachment::from_path(&path)], "", PostOptions::default());
     let item = sent.await.unwrap().item();
     for _ in 0..5 {
-        within_patience("the end of the allowed bytes", world.relay.budget.stuck()).await;
+        within_timeout("the end of the allowed bytes", world.relay.budget.stuck()).await;
         say(&world.alice, "a text does not wait").await;
         world.relay.budget.allow(size / 7);
         world.alice.client().network_changed(None).unwrap();
     }
-    within_patience("the end of the allowed bytes", world.relay.budget.stuck()).await;
+    within_timeout("the end of the allowed bytes", world.relay.budget.stuck()).await;
     std::fs::remove_file(&path).unwrap();
     world.restart(|world| world.relay.budget.allow(u64::MAX)).await;
 

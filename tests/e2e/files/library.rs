@@ -14,7 +14,7 @@ use rove_kit::relay::Relay;
 use rove_tests::files::containing;
 use rove_tests::people::{PASSWORD, open};
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Server, answered, sign_up, until, within_patience};
+use rove_tests::{Server, answered, sign_up, until, within_timeout};
 use tempfile::TempDir;
 
 const RED: [u8; 3] = [255, 0, 0];
@@ -92,7 +92,7 @@ pub(super) async fn send(conversation: &Conversation, bytes: &Bytes) -> PostHand
 }
 
 pub(super) async fn posted(handle: PostHandle) -> Seq {
-    match within_patience("the post", handle.outcome()).await.unwrap() {
+    match within_timeout("the post", handle.outcome()).await.unwrap() {
         Outcome::Posted { seq, .. } => seq,
         Outcome::Refused(code) => panic!("the post was refused: {code}"),
     }
@@ -175,7 +175,7 @@ async fn a_text_overtakes_an_upload_which_can_be_read_and_cancelled() {
     let data = content(2 << 20);
     world.relay.budget.allow(1 << 20);
     let handle = send(alice, &data).await;
-    within_patience("the end of the allowed bytes", world.relay.budget.stuck()).await;
+    within_timeout("the end of the allowed bytes", world.relay.budget.stuck()).await;
     say(alice, "first").await;
     let progress = answered("progress", async || {
         alice.items(0).await.unwrap().last()?.upload.filter(|progress| progress.sent > 0)
@@ -196,7 +196,7 @@ async fn a_restored_store_refuses_its_file_and_a_log_out_leaves_none() {
     let mut world = World::start().await;
     world.relay.budget.allow(100_000);
     let item = send(&world.alice, &content(1 << 20)).await.item();
-    within_patience("the end of the allowed bytes", world.relay.budget.stuck()).await;
+    within_timeout("the end of the allowed bytes", world.relay.budget.stuck()).await;
     let restore = |world: &World| {
         let sealed = world.files("outgoing").pop().unwrap();
         std::fs::rename(&sealed, sealed.with_file_name("an-orphan")).unwrap();
@@ -229,14 +229,14 @@ async fn a_download_resumes_and_has_its_name_only_when_it_is_complete() {
     let done = tokio::sync::watch::Sender::new(0);
     world.relay.budget.allow(2 << 20);
     let change_network = async {
-        within_patience("the end of the allowed bytes", world.relay.budget.stuck()).await;
+        within_timeout("the end of the allowed bytes", world.relay.budget.stuck()).await;
         done.subscribe().wait_for(|done| *done > 2_000_000).await.unwrap();
         assert!(!to.exists());
         world.relay.budget.allow(u64::MAX);
         alice.client().network_changed(None).unwrap();
     };
     let save = alice.save_file(seq, 0, &to, |bytes, _| _ = done.send_replace(bytes));
-    within_patience("the download", async { tokio::join!(save, change_network) }).await.0.unwrap();
+    within_timeout("the download", async { tokio::join!(save, change_network) }).await.0.unwrap();
     assert!(std::fs::read(&to).unwrap() == data);
     assert!(world.relay.budget.passed() - before < (5 << 20) + 500_000, "the download did not begin again");
 
@@ -246,7 +246,7 @@ async fn a_download_resumes_and_has_its_name_only_when_it_is_complete() {
     std::fs::write(world.files("cache").pop().unwrap(), content(6 << 20)).unwrap();
     tokio::select! {
         saved = alice.save_file(seq, 0, downloads.path(), |_, _| {}) => panic!("{saved:?} without a network"),
-        () = within_patience("the end of the allowed bytes", world.relay.budget.stuck()) => {}
+        () = within_timeout("the end of the allowed bytes", world.relay.budget.stuck()) => {}
     }
     until("the deletion of the partial file", async || listing(downloads.path()) == [to.clone()]).await;
     world.relay.budget.allow(u64::MAX);

@@ -3,7 +3,7 @@
 use futures::StreamExt as _;
 use http::Method;
 use rove_tests::people::logged_in;
-use rove_tests::{answered, http3, until, within_patience};
+use rove_tests::{answered, http3, until, within_timeout};
 
 use super::client::VERSIONS;
 use super::{Alone, File, Http};
@@ -121,7 +121,7 @@ async fn rove_10_5_4_running_transfers_end_when_their_device_is_revoked() {
     assert_eq!(http3::call(&alone.server, Method::POST, "/v1/log-out", &token, None).await.0, 204);
     for (download, (body, upload), file) in running {
         assert_eq!(download.status, 200);
-        assert!(within_patience("the end of a download", download.whole()).await.is_err());
+        assert!(within_timeout("the end of a download", download.whole()).await.is_err());
         // The server may have ended the request already.
         let _ = body.unbounded_send(file.bytes.slice(1..));
         assert_eq!(upload.await, Some(403));

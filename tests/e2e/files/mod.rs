@@ -35,7 +35,7 @@ use rove_protocol::message::{Body as _, Post};
 use rove_protocol::registry::ContentType;
 use rove_tests::person::{Person, Session};
 use rove_tests::raw::text_post;
-use rove_tests::{Server, until, within_patience};
+use rove_tests::{Server, until, within_timeout};
 use tokio::task::JoinSet;
 
 pub(crate) use client::{Answer, Http};
@@ -154,7 +154,7 @@ impl Http {
             Some(http.send(Method::PUT, &path, &[("upload-length", &length)], body.boxed()).await.ok()?.status)
         });
         until("the start of the upload", async || self.progress(conversation, file).await.offset() == Some(1)).await;
-        (sender, async move { within_patience("the end of the upload", request.join_next()).await?.ok()? })
+        (sender, async move { within_timeout("the end of the upload", request.join_next()).await?.ok()? })
     }
 
     /// Uploads a file by copying it from a message.

@@ -10,7 +10,7 @@ use rove_core::cluster::placement::ShardMap;
 use rove_tests::people::{PASSWORD, sign_up};
 use rove_tests::person::Person;
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{Server, within_patience};
+use rove_tests::{Server, within_timeout};
 use tokio::task::JoinSet;
 
 use super::scene::Scene;
@@ -26,9 +26,9 @@ struct Member {
 
 impl Member {
     async fn open(client: Client, groups: &[ConversationId]) -> Self {
-        within_patience("the inbox", client.synced()).await.unwrap();
+        within_timeout("the inbox", client.synced()).await.unwrap();
         let opening = join_all(groups.iter().map(|group| client.open_conversation(*group)));
-        let groups = within_patience("the groups", opening).await.into_iter().map(Result::unwrap).collect();
+        let groups = within_timeout("the groups", opening).await.into_iter().map(Result::unwrap).collect();
         Self { client, groups }
     }
 
@@ -108,7 +108,7 @@ impl People {
     pub(super) async fn newcomer_works(&self, node: &Server) {
         let address = node.address();
         let log_in = Client::log_in(&address, "owner", PASSWORD, Options::new(StoreLocation::Memory));
-        let newcomer = Member::open(within_patience("the log-in", log_in).await.unwrap(), &self.groups).await;
+        let newcomer = Member::open(within_timeout("the log-in", log_in).await.unwrap(), &self.groups).await;
         let question = format!("question of device {}", newcomer.client.device());
         self.reader.reads(&question, &newcomer.says(&question).await).await;
         let answer = format!("answer to device {}", newcomer.client.device());

@@ -18,7 +18,7 @@ use rove_client::registry::Role;
 use rove_client::{Client, Content, Conversation, Options, Outcome, StoreLocation, Wanted};
 use rove_tests::people::{self, alice_and_bob};
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{Rove, Server, until, within_patience};
+use rove_tests::{Rove, Server, until, within_timeout};
 
 async fn both_open(alice: &Client, bob: &Client, id: ConversationId) -> (Conversation, Conversation) {
     let (a, b) = tokio::join!(alice.open_conversation(id), bob.open_conversation(id));
@@ -58,7 +58,7 @@ async fn a_session_survives_a_change_of_socket() {
     }
     let mut last = Seq(0);
     for handle in handles {
-        let outcome = within_patience("the acknowledgement", handle.outcome()).await.expect("the client is running");
+        let outcome = within_timeout("the acknowledgement", handle.outcome()).await.expect("the client is running");
         let Outcome::Posted { seq, .. } = outcome else { panic!("{outcome:?}") };
         assert!(seq > last, "the posts are in order");
         last = seq;
@@ -96,7 +96,7 @@ async fn clients_resume_when_the_server_restarts() {
     server.kill();
     let offline = at_alice.post("while it was away").await.expect("the outbox accepts posts offline");
     server.restart();
-    _ = within_patience("the acknowledgement", offline.outcome()).await.expect("the client is running");
+    _ = within_timeout("the acknowledgement", offline.outcome()).await.expect("the client is running");
     let last = say(&at_bob, "after").await;
     wait_for_events(&at_alice, last).await;
     wait_for_events(&at_bob, last).await;
@@ -147,12 +147,12 @@ async fn a_deleted_message_is_gone_from_the_files_of_clients() {
     let seq = say(&at_alice, "the word is xylophone").await;
     say(&at_bob, "which word?").await;
     let edit = at_alice.edit(seq, "the word is glockenspiel").await.unwrap();
-    _ = within_patience("the edit", edit.outcome()).await.unwrap();
+    _ = within_timeout("the edit", edit.outcome()).await.unwrap();
     wait_for_events(&at_bob, seq.next().next()).await;
     assert_eq!(bob.search(Wanted::new("glockenspiel")).await.unwrap().len(), 1);
 
     let deletion = at_alice.delete(seq).await.unwrap();
-    _ = within_patience("the deletion", deletion.outcome()).await.unwrap();
+    _ = within_timeout("the deletion", deletion.outcome()).await.unwrap();
     let last = say(&at_alice, "never mind").await;
     wait_for_events(&at_bob, last).await;
     // A new device receives the log without the texts.
@@ -217,7 +217,7 @@ fn rove(profile: &Path, arguments: &[&str]) -> Command {
 /// Waits for the end of a command. Returns its exit code and its standard error.
 async fn ended(child: Child) -> (Option<i32>, String) {
     let output = tokio::task::spawn_blocking(move || child.wait_with_output());
-    let output = within_patience("the end of rove", output).await.unwrap().unwrap();
+    let output = within_timeout("the end of rove", output).await.unwrap().unwrap();
     (output.status.code(), String::from_utf8(output.stderr).unwrap())
 }
 
@@ -256,7 +256,7 @@ async fn a_message_to_a_handle_does_not_go_to_a_group_of_that_title() {
 /// Waits for the end of a command that succeeds. Returns its standard output.
 async fn output_of(mut command: Command) -> String {
     let output = tokio::task::spawn_blocking(move || command.output());
-    let output = within_patience("the end of rove", output).await.unwrap().unwrap();
+    let output = within_timeout("the end of rove", output).await.unwrap().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
 }
@@ -288,7 +288,7 @@ async fn a_bare_title_reaches_a_joined_group_if_no_account_has_the_name() {
     let mut tail = rove(&alice, &["tail", "Lunch", "--after", "0"]).spawn().unwrap();
     let mut lines = BufReader::new(tail.stdout.take().unwrap()).lines();
     let shown = tokio::task::spawn_blocking(move || lines.any(|line| line.unwrap().contains("at noon")));
-    assert!(within_patience("the message", shown).await.unwrap(), "`rove tail` ended before the message");
+    assert!(within_timeout("the message", shown).await.unwrap(), "`rove tail` ended before the message");
     // An error means that the closed pipe has already ended the command.
     _ = tail.kill();
     ended(tail).await;
@@ -341,7 +341,7 @@ async fn every_command_of_a_logged_out_device_ends_with_an_error() {
         lines
     });
     // The reader stays open: without it, `rove` would end for another reason.
-    let _lines = within_patience("the message", greeted).await.unwrap();
+    let _lines = within_timeout("the message", greeted).await.unwrap();
     for device in other.devices().await.unwrap() {
         if device.device != other.device() {
             other.revoke_device(device.device).await.unwrap();
@@ -395,10 +395,10 @@ async fn search_finds_messages_without_a_server() {
         let mut command = rove(&alice, &[&["search", "--json"], words].concat());
         tokio::task::spawn_blocking(move || command.output().unwrap())
     };
-    let output = within_patience("the search", search(&["BOAT", "noo"])).await.unwrap();
+    let output = within_timeout("the search", search(&["BOAT", "noo"])).await.unwrap();
     assert_eq!(output.status.code(), Some(0), "{}", String::from_utf8_lossy(&output.stderr));
     let found: serde_json::Value = serde_json::from_slice(&output.stdout).expect("one line");
     assert_eq!((&found["text"], &found["name"]), (&"The boat leaves at noon".into(), &"bob".into()));
     assert_eq!(found["excerpt"][1], serde_json::json!({ "text": "boat", "match": true }));
-    assert_eq!(within_patience("the search", search(&["cat"])).await.unwrap().status.code(), Some(1));
+    assert_eq!(within_timeout("the search", search(&["cat"])).await.unwrap().status.code(), Some(1));
 }

@@ -15,7 +15,7 @@ use rove_client::ids::{AccountId, ConversationId, Seq};
 use rove_client::{Client, Conversation, Options, StoreLocation};
 use rove_protocol::limits;
 use rove_tests::people::{PASSWORD, sign_up};
-use rove_tests::{Cluster, PATIENCE, skipped, within_patience};
+use rove_tests::{Cluster, TIMEOUT, skipped, within_timeout};
 use serde_json::Value;
 use tokio::task::JoinSet;
 
@@ -78,7 +78,7 @@ async fn talk(sides: &[Conversation; 2], messages: &[(usize, String)]) -> [u64; 
 async fn wait_for_list(client: &Client, expected: &List) {
     let list = || -> List { client.conversation_list().iter().map(|one| (one.id, (one.head, one.unread))).collect() };
     let mut changes = client.conversations(rove_client::Filter::All);
-    while list() != *expected && tokio::time::timeout(PATIENCE, changes.next()).await.is_ok() {}
+    while list() != *expected && tokio::time::timeout(TIMEOUT, changes.next()).await.is_ok() {}
     assert_eq!(list(), *expected, "the list of {}", client.handle());
 }
 
@@ -101,7 +101,7 @@ async fn run(dialogues: Vec<Dialogue>) {
         talks.spawn(async move { (talk(&sides, &messages).await, sides, Seq(messages.len() as u64 + 1)) });
     }
     let mut lists = BTreeMap::<AccountId, List>::new();
-    while let Some(talked) = within_patience("the end of another conversation", talks.join_next()).await {
+    while let Some(talked) = within_timeout("the end of another conversation", talks.join_next()).await {
         let (unread, sides, head) = talked.unwrap();
         for (side, unread) in sides.iter().zip(unread) {
             lists.entry(side.client().account()).or_default().insert(side.id(), (head, unread));
@@ -117,7 +117,7 @@ async fn run(dialogues: Vec<Dialogue>) {
     for (handle, node) in people.iter().step_by(NEW_DEVICE_EVERY).zip(cluster.ids().cycle().skip(1)) {
         let address = cluster.address(node);
         let options = Options::new(StoreLocation::Memory);
-        let device = within_patience("a log-in", Client::log_in(&address, handle, PASSWORD, options)).await.unwrap();
+        let device = within_timeout("a log-in", Client::log_in(&address, handle, PASSWORD, options)).await.unwrap();
         wait_for_list(&device, &lists[&device.account()]).await;
     }
 }

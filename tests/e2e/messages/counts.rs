@@ -7,7 +7,7 @@ use std::path::Path;
 use rove_client::{Client, Conversation, Options, SettingChange, StoreLocation};
 use rove_tests::people::{PASSWORD, sign_up};
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Rove, Server, until, within_patience};
+use rove_tests::{Rove, Server, until, within_timeout};
 use serde_json::{Value, json};
 
 use crate::messages::notifications::Printing;
@@ -167,7 +167,7 @@ async fn an_open_conversation_and_a_new_device_agree_after_edits() {
     let named: Vec<bool> = items.iter().map(|item| item.mentions_me).collect();
     assert_eq!(named, [true, true, false, false], "the reply still mentions the author that it answers");
     let phone = Client::log_in(&server.address(), "bob", PASSWORD, Options::new(StoreLocation::Memory)).await.unwrap();
-    within_patience("the list", phone.synced()).await.unwrap();
+    within_timeout("the list", phone.synced()).await.unwrap();
     for client in [&bob, &phone] {
         has_counts(client, &of_bob, (3, 2)).await;
     }

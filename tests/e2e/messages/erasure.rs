@@ -9,7 +9,7 @@ use rove_client::{Client, Error, Options, Proof, StoreLocation};
 use rove_tests::files::containing;
 use rove_tests::people::{PASSWORD, alice_and_bob, sign_up, sign_up_with};
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{Cluster, Server, until, within_patience};
+use rove_tests::{Cluster, Server, until, within_timeout};
 use serde_json::Value;
 
 /// Texts without repetitions, so that compression leaves them as they are.
@@ -43,7 +43,7 @@ async fn a_deleted_message_leaves_the_files_of_all_nodes() {
     stored(&cluster, "raft", SECRET).await;
     stored(&cluster, "state", SECRET).await;
 
-    _ = within_patience("the deletion", chat.delete(secret).await.unwrap().outcome()).await.unwrap();
+    _ = within_timeout("the deletion", chat.delete(secret).await.unwrap().outcome()).await.unwrap();
     gone(&cluster, SECRET).await;
 
     cluster.kill_all();

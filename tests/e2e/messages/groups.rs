@@ -10,7 +10,7 @@ use rove_client::{
 };
 use rove_tests::people::{PASSWORD, open, sign_up, sign_up_with};
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{Rove, Server, until, within_patience};
+use rove_tests::{Rove, Server, until, within_timeout};
 
 /// Signs up Alice, who creates a group with a topic. Its head is then 2.
 async fn group_of_alice(server: &Server, members: &[&Client]) -> Conversation {
@@ -83,7 +83,7 @@ async fn a_group_closes_while_120_posts_are_queued_and_no_text_is_lost() {
 
     group.change_settings(&[SettingChange::Right(Right::Post, None)]).await.unwrap();
     for item in refused {
-        let outcome = within_patience("the retry", at_bob.retry(item.id).await.unwrap().outcome()).await;
+        let outcome = within_timeout("the retry", at_bob.retry(item.id).await.unwrap().outcome()).await;
         assert!(matches!(outcome, Ok(Outcome::Posted { .. })), "{outcome:?}");
     }
     wait_for_events(&group, Seq(124)).await;

@@ -12,7 +12,7 @@ use rove_tests::people::{PASSWORD, open, sign_up};
 use rove_tests::person::Person;
 use rove_tests::server::run;
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{Rove, Server, answered, http3, within_patience};
+use rove_tests::{Rove, Server, answered, http3, within_timeout};
 use serde_json::{Value, json};
 use tokio::process::Command;
 use tokio::task::block_in_place;
@@ -95,7 +95,7 @@ impl Profile {
 
     /// Returns the exit code, the standard output and the standard error of a command.
     async fn output(&self, arguments: &[&str]) -> (Option<i32>, String, String) {
-        let output = within_patience("the end of rove", self.command(arguments).output()).await.unwrap();
+        let output = within_timeout("the end of rove", self.command(arguments).output()).await.unwrap();
         (output.status.code(), String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap())
     }
 
@@ -141,7 +141,7 @@ async fn rove_6_2_7_clients_that_are_ahead_of_a_backup_heal() {
         alice.run(&["send", "bob", &format!("lost {number}")]).await;
     }
     let client = bob.open().await;
-    within_patience("the list", client.synced()).await.unwrap();
+    within_timeout("the list", client.synced()).await.unwrap();
     let at_bob = client.open_conversation(client.create_direct("alice").await.unwrap()).await.unwrap();
     wait_for_events(&at_bob, at_bob.head()).await;
     at_bob.mark_read(at_bob.head()).await.unwrap();
@@ -182,7 +182,7 @@ async fn running_clients_heal_and_send_a_lost_message_again() {
 
     site.restore();
     let first = lost(&at_alice, 2).await.remove(0);
-    let again = within_patience("the retry", at_alice.retry(first.id).await.unwrap().outcome()).await.unwrap();
+    let again = within_timeout("the retry", at_alice.retry(first.id).await.unwrap().outcome()).await.unwrap();
     assert!(matches!(again, Outcome::Posted { .. }), "{again:?}");
     let next = tail.until("the next message", |line| Some(line.to_owned())).await;
     assert!(next.ends_with("lost 1"), "{next}");
@@ -192,10 +192,10 @@ async fn running_clients_heal_and_send_a_lost_message_again() {
 
     // The backup does not have this conversation.
     let retry = with_dora.retry(lost(&with_dora, 1).await[0].id).await.unwrap();
-    let Outcome::Posted { seq, .. } = within_patience("the retry", retry.outcome()).await.unwrap() else {
+    let Outcome::Posted { seq, .. } = within_timeout("the retry", retry.outcome()).await.unwrap() else {
         panic!("the retry was refused")
     };
-    let at_dora = within_patience("Dora's session", dora.open_conversation(with_dora.id())).await.unwrap();
+    let at_dora = within_timeout("Dora's session", dora.open_conversation(with_dora.id())).await.unwrap();
     wait_for_events(&at_dora, seq).await;
     assert_eq!(texts(&at_dora).await, ["for Dora"]);
 }
@@ -211,7 +211,7 @@ async fn http_works_again_after_a_suspension_and_after_a_restore() {
     let mut trace = Printing::start(&mut alice.command(&["trace", "--json"]));
     trace.until("a session", |line| line.contains("\"connected\"").then_some(())).await;
     assert_eq!(block_in_place(|| site.server.admin(&["account", "suspend", "alice"])).0, Some(0));
-    within_patience("the end of the session", trace.child.wait()).await.unwrap();
+    within_timeout("the end of the session", trace.child.wait()).await.unwrap();
     assert_eq!(block_in_place(|| site.server.admin(&["account", "restore", "alice"])).0, Some(0));
     alice.run(&["send", "bob", "--file", text(&file)]).await;
     assert!(alice.run(&["export"]).await.contains("alice"));

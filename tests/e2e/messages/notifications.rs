@@ -17,7 +17,7 @@ use rove_protocol::ids::{AccountId, DeviceId};
 use rove_tests::people::PASSWORD;
 use rove_tests::raw::{Credentials, Raw};
 use rove_tests::talk::say;
-use rove_tests::{Cluster, Rove, Server, http3, people, within_patience};
+use rove_tests::{Cluster, Rove, Server, http3, people, within_timeout};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
@@ -46,7 +46,7 @@ impl Printing {
 
     /// Reads lines until `found` returns a value.
     pub(crate) async fn until<T>(&mut self, what: &str, mut found: impl FnMut(&str) -> Option<T>) -> T {
-        within_patience(what, async {
+        within_timeout(what, async {
             loop {
                 let line = self.lines.next_line().await.expect("the output is text");
                 let line = line.unwrap_or_else(|| panic!("the program ended before {what}"));
@@ -127,7 +127,7 @@ async fn rove_7_8_1_a_stream_resumes_at_another_node_over_every_http_version() {
 
 /// Waits for a notice with the newest head of a conversation.
 async fn wait_for_notice(notifications: &mut Notifications, head: u64) {
-    within_patience("the newest state", async {
+    within_timeout("the newest state", async {
         loop {
             match notifications.next().await.expect("the device is logged in") {
                 Notice::Conversation(notice) if notice.head.0 == head => return,
@@ -164,11 +164,11 @@ async fn the_command_prints_notifications_until_the_device_is_logged_out() {
     let options = Options::new(StoreLocation::Memory);
     let other = Client::log_in(&server.address(), "alice", PASSWORD, options).await.unwrap();
     other.revoke_device(device).await.unwrap();
-    let ended = within_patience("the end of the command", printing.child.wait_with_output()).await.unwrap();
+    let ended = within_timeout("the end of the command", printing.child.wait_with_output()).await.unwrap();
     let error = String::from_utf8(ended.stderr).unwrap();
     assert_eq!(ended.status.code(), Some(3), "{error}");
     assert!(error.contains("log in again"), "{error}");
     let mut notifications = Notifications::open(Options::new(StoreLocation::File(store)), None).await.unwrap();
-    let refused = within_patience("a refusal", notifications.next()).await;
+    let refused = within_timeout("a refusal", notifications.next()).await;
     assert!(matches!(refused, Err(Error::Closed(ErrorCode::Unauthenticated))), "{refused:?}");
 }

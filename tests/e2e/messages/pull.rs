@@ -16,7 +16,7 @@ use rove_client::{Client, Conversation, Filter, Outcome, PostHandle};
 use rove_protocol::message::{Body as _, ConversationDown, InboxDown, InboxOpen, MembersChanged, Message as _, Open};
 use rove_tests::raw::{Raw, RawStream};
 use rove_tests::talk::wait_for_events;
-use rove_tests::{Server, http3, people, within_patience};
+use rove_tests::{Server, http3, people, within_timeout};
 
 /// Pull mode for more than three members, if more than three are online.
 const CROWDED_ABOVE_THREE: &str = "pull_members = 3\npull_active = 3\n";
@@ -26,7 +26,7 @@ async fn online(server: &Server, names: &[&str]) -> Vec<Client> {
     let mut clients = Vec::new();
     for name in names {
         let client = people::sign_up(server, name).await;
-        within_patience("the session", client.connected()).await.expect("the server accepts it");
+        within_timeout("the session", client.connected()).await.expect("the server accepts it");
         clients.push(client);
     }
     clients
@@ -37,7 +37,7 @@ async fn open(clients: &[Client], id: ConversationId) -> Vec<Conversation> {
     let mut open = Vec::new();
     for client in clients {
         let mut list = client.conversations(Filter::All);
-        within_patience("the group appearing in the list", async {
+        within_timeout("the group appearing in the list", async {
             while !client.conversation_list().iter().any(|summary| summary.id == id && summary.role != Role::None) {
                 list.next().await.expect("the client is running");
             }
@@ -63,7 +63,7 @@ async fn talk(people: &[Conversation], what: &str, each: u32) -> Vec<PostHandle>
 async fn wait_for_posts(handles: Vec<PostHandle>) -> Seq {
     let mut last = Seq(0);
     for handle in handles {
-        match within_patience("the acknowledgement", handle.outcome()).await.expect("the client is running") {
+        match within_timeout("the acknowledgement", handle.outcome()).await.expect("the client is running") {
             Outcome::Posted { seq, .. } => last = last.max(seq),
             Outcome::Refused(code) => panic!("rejected: {code}"),
         }
@@ -96,7 +96,7 @@ async fn open_again(
 ) -> Vec<Conversation> {
     drop(people);
     let mut metrics = http3::Metrics::connect(server).await;
-    within_patience("the streams to end", async {
+    within_timeout("the streams to end", async {
         while metrics.get("rove_streams{type=\"conversation\"}").await > 0 {}
     })
     .await;
@@ -166,7 +166,7 @@ async fn left_at(witness: &Conversation, account: AccountId) -> Seq {
             && changed.is_ok_and(|changed| changed.changes.iter().any(|c| c.account == account && c.role == Role::None))
     };
     let mut updates = witness.updates();
-    within_patience("the event that removed a member", async {
+    within_timeout("the event that removed a member", async {
         loop {
             let events = witness.events_after(Seq(0), 100_000).await.expect("the store reads");
             if let Some(event) = events.iter().rev().find(|event| removes_account(&event.event)) {

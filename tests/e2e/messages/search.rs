@@ -16,11 +16,11 @@ use rove_protocol::message::{Body as _, ControlDown, Message as _, Request, Sear
 use rove_tests::people::{self, PASSWORD};
 use rove_tests::raw::Raw;
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Cluster, Rove, Server, answered, http3, within_patience};
+use rove_tests::{Cluster, Rove, Server, answered, http3, within_timeout};
 
 async fn new_device(server: &Server, handle: &str, store: StoreLocation) -> Client {
     let client = Client::log_in(&server.address(), handle, PASSWORD, Options::new(store)).await.unwrap();
-    within_patience("the session", client.connected()).await.unwrap();
+    within_timeout("the session", client.connected()).await.unwrap();
     client
 }
 
@@ -30,7 +30,7 @@ fn texts(found: &[Found]) -> Vec<&str> {
 
 /// Takes the next step.
 async fn step(client: &Client, query: &mut SearchQuery) -> SearchResults {
-    let results = within_patience("the search", client.search_history(query)).await.unwrap();
+    let results = within_timeout("the search", client.search_history(query)).await.unwrap();
     query.after.clone_from(&results.next);
     results
 }
@@ -71,7 +71,7 @@ async fn a_new_device_finds_old_messages_and_opens_their_place() {
     let [newer, older] = &all.messages[..] else { panic!() };
     assert!(newer.item.edited && newer.item.mine && older.excerpt[1].is_match);
     assert_eq!((older.item.author_name.as_str(), older.item.seq), ("bob", Some(first)));
-    within_patience("the list", device.synced()).await.unwrap();
+    within_timeout("the list", device.synced()).await.unwrap();
     let place = device.open_conversation(older.conversation).await.unwrap();
     assert_eq!(place.message(first).await.unwrap().unwrap().text(), older.item.text());
 
@@ -155,7 +155,7 @@ async fn a_flood_of_searches_is_limited_and_others_post_and_search() {
     };
     tokio::select! {
         () = flood => unreachable!("the flood has no end"),
-        () = within_patience("the other account", others) => {}
+        () = within_timeout("the other account", others) => {}
     }
     assert!(http3::metric(&server, "rove_refused_total{limit=\"searches\"}").await > 0);
     assert_eq!(http3::metric(&server, "rove_refused_total{limit=\"reads\"}").await, 0);
@@ -171,7 +171,7 @@ async fn rove_search(profile: &Path, arguments: &[&str]) -> (Option<i32>, Vec<St
 async fn run_once(profile: &Path, arguments: &[&str]) -> (Option<i32>, Vec<String>, String) {
     let mut command = Rove::at(profile).with_arguments(&["search", "--json"]);
     command.args(arguments);
-    let output = within_patience("rove search", tokio::task::spawn_blocking(move || command.output())).await;
+    let output = within_timeout("rove search", tokio::task::spawn_blocking(move || command.output())).await;
     let output = output.unwrap().unwrap();
     let describe = |line: &str| {
         let found: serde_json::Value = serde_json::from_str(line).unwrap();

@@ -10,7 +10,7 @@ use rove_client::{
 };
 use rove_tests::people::{PASSWORD, open, sign_up, sign_up_with};
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Server, until, within_patience};
+use rove_tests::{Server, until, within_timeout};
 
 /// Creates a group of Alice and Bob. Returns it as each of them has it.
 async fn group(server: &Server, store_of_bob: StoreLocation) -> (Conversation, Conversation) {
@@ -21,7 +21,7 @@ async fn group(server: &Server, store_of_bob: StoreLocation) -> (Conversation, C
 }
 
 async fn posted(post: Result<PostHandle, Error>) -> Seq {
-    match within_patience("the outcome", post.unwrap().outcome()).await.unwrap() {
+    match within_timeout("the outcome", post.unwrap().outcome()).await.unwrap() {
         Outcome::Posted { seq, .. } => seq,
         Outcome::Refused(code) => panic!("the server refuses the post: {code}"),
     }
@@ -41,7 +41,7 @@ impl Screen {
 
     async fn until(&mut self, is_so: impl Fn(&[TimelineItem]) -> bool) -> &[TimelineItem] {
         while self.1.is_empty() || !is_so(&self.1) {
-            for change in within_patience(&format!("a change of {:?}", self.1), self.0.next()).await.unwrap() {
+            for change in within_timeout(&format!("a change of {:?}", self.1), self.0.next()).await.unwrap() {
                 change.apply(&mut self.1);
             }
         }

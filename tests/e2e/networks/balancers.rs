@@ -21,7 +21,7 @@ use rove_tests::manual::{self, replaced};
 use rove_tests::people::PASSWORD;
 use rove_tests::ports::reserve;
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Cluster, Server, http3, within_patience};
+use rove_tests::{Cluster, Server, http3, within_timeout};
 use tokio::task::JoinSet;
 
 /// Returns the block of the page that begins with this comment.
@@ -53,7 +53,7 @@ fn with_nodes(config: &str, cluster: &Cluster) -> String {
 
 async fn is_on(client: &Client, wanted: Carrier) {
     let is_it = |state: &_| matches!(state, ConnectionState::Connected { carrier, .. } if *carrier == wanted);
-    within_patience(&format!("a session over {wanted}"), client.state().wait_for(is_it)).await.unwrap();
+    within_timeout(&format!("a session over {wanted}"), client.state().wait_for(is_it)).await.unwrap();
 }
 
 /// Alice knows only `front`. She posts, and continues when her node dies.
@@ -121,7 +121,7 @@ async fn the_example_for_nginx_carries_tcp_and_a_moving_quic_client() {
         let config = rove_quic::rustls_config(&cluster.address(1).trust, b"http/1.1").unwrap();
         let stream = tokio::net::TcpStream::connect(front(node)).await.unwrap();
         let connector = tokio_rustls::TlsConnector::from(std::sync::Arc::new(config));
-        within_patience("a handshake", connector.connect("localhost".try_into().unwrap(), stream)).await.unwrap();
+        within_timeout("a handshake", connector.connect("localhost".try_into().unwrap(), stream)).await.unwrap();
     }
     Moving::connect(cluster.node(2), front(2)).await.change_ports().await;
     talk_through(&mut cluster, front(1), Carrier::Quic).await;
@@ -140,7 +140,7 @@ async fn a_server_id_keeps_a_moving_client_at_its_node_and_resets_work() {
     first.kill();
     tokio::task::block_in_place(|| first.restart());
     moving.try_request().await;
-    assert_eq!(within_patience("the reset", moving.connection.closed()).await, ConnectionError::Reset);
+    assert_eq!(within_timeout("the reset", moving.connection.closed()).await, ConnectionError::Reset);
 }
 
 /// Starts a load balancer that routes by the server id in QUIC's connection ids. Packets without a
@@ -174,7 +174,7 @@ impl Moving {
         let endpoint = Endpoint::client("127.0.0.1:0".parse().unwrap()).unwrap();
         let config = rove_quic::client_tls(&server.address().trust, b"h3").unwrap();
         let connecting = endpoint.connect_with(config, front, "localhost").unwrap();
-        let connection = within_patience("a connection", connecting).await.unwrap();
+        let connection = within_timeout("a connection", connecting).await.unwrap();
         let (mut http, sender) = h3::client::new(h3_quinn::Connection::new(connection.clone())).await.unwrap();
         let mut driver = JoinSet::new();
         driver.spawn(async move { _ = http.wait_idle().await });
@@ -183,7 +183,7 @@ impl Moving {
 
     async fn try_request(&mut self) -> Option<u16> {
         let request = http::Request::get("https://localhost/healthz").body(()).unwrap();
-        within_patience("an answer", async {
+        within_timeout("an answer", async {
             let mut stream = self.sender.send_request(request).await.ok()?;
             stream.finish().await.ok()?;
             Some(stream.recv_response().await.ok()?.status().as_u16())

@@ -16,7 +16,7 @@ use rove_client::{
 use rove_tests::network::Network;
 use rove_tests::people::PASSWORD;
 use rove_tests::talk::{Posting, say, wait_for_events};
-use rove_tests::{Server, sign_up, skipped, until, within_patience};
+use rove_tests::{Server, sign_up, skipped, until, within_timeout};
 use tempfile::TempDir;
 
 /// The rules for outgoing and for incoming packets.
@@ -59,7 +59,7 @@ impl World {
 
     /// Runs `work` behind the firewall. A client that it creates stays there.
     async fn inside<T: Send + 'static>(&self, work: impl Future<Output = T> + Send + 'static) -> T {
-        within_patience("a call behind the firewall", self.network.inside.spawn(work)).await.unwrap()
+        within_timeout("a call behind the firewall", self.network.inside.spawn(work)).await.unwrap()
     }
 
     fn options(&self) -> Options {
@@ -83,7 +83,7 @@ impl World {
 async fn is_on(client: &Client, wanted: Carrier) {
     let mut state = client.state();
     let is_it = |state: &_| matches!(state, ConnectionState::Connected { carrier, .. } if *carrier == wanted);
-    within_patience(&format!("a session over {wanted}"), state.wait_for(is_it)).await.unwrap();
+    within_timeout(&format!("a session over {wanted}"), state.wait_for(is_it)).await.unwrap();
 }
 
 /// Returns the events since the first session over a WebSocket.

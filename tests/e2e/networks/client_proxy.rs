@@ -13,7 +13,7 @@ use rove_tests::certificates::renew_for_clients;
 use rove_tests::ports::reserve;
 use rove_tests::slow::{Shape, SlowLink};
 use rove_tests::tinyproxy::{HIDDEN_ADDRESS, PASSWORD, Tinyproxy, USER};
-use rove_tests::{Rove, Server, within_patience};
+use rove_tests::{Rove, Server, within_timeout};
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::net::TcpListener;
@@ -38,7 +38,7 @@ fn without_password(bytes: &[u8]) -> String {
 
 /// Returns the output, or with another exit code than 0 the error.
 async fn run(rove: &Rove, variables: Variables<'_>, line: &str, code: i32) -> String {
-    let output = within_patience(line, command(rove, variables, line).output()).await.unwrap();
+    let output = within_timeout(line, command(rove, variables, line).output()).await.unwrap();
     let printed = without_password(&output.stdout);
     let said = without_password(&output.stderr);
     assert_eq!(output.status.code(), Some(code), "{line} with {variables:?}: {said}");
@@ -51,7 +51,7 @@ async fn shows(rove: &Rove, variables: Variables<'_>, line: &str, words: &str) {
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
     let read =
         async { while !without_password(lines.next_line().await.unwrap().unwrap().as_bytes()).contains(words) {} };
-    within_patience(words, read).await;
+    within_timeout(words, read).await;
     child.kill().await.unwrap();
 }
 

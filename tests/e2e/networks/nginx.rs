@@ -20,7 +20,7 @@ use rove_tests::people::PASSWORD;
 use rove_tests::ports::reserve;
 use rove_tests::server::binary;
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Cluster, Server, answered, http3, until, within_patience};
+use rove_tests::{Cluster, Server, answered, http3, until, within_timeout};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpSocket, TcpStream};
@@ -48,7 +48,7 @@ fn site(home: &Path, front: SocketAddr) -> String {
 
 async fn is_on(client: &Client, wanted: Carrier) {
     let is_it = |state: &_| matches!(state, ConnectionState::Connected { carrier, .. } if *carrier == wanted);
-    within_patience(&format!("a session over {wanted}"), client.state().wait_for(is_it)).await.unwrap();
+    within_timeout(&format!("a session over {wanted}"), client.state().wait_for(is_it)).await.unwrap();
 }
 
 /// A user at 127.0.N.1, who connects to the TCP port with the number of the server's UDP port.
@@ -71,7 +71,7 @@ impl User<'_> {
         let mut stream = self.connect(preface).await;
         let mut answer = Vec::new();
         stream.write_all(request.as_bytes()).await.unwrap();
-        _ = within_patience("an answer", stream.read_to_end(&mut answer)).await;
+        _ = within_timeout("an answer", stream.read_to_end(&mut answer)).await;
         String::from_utf8_lossy(&answer).trim_start_matches("HTTP/1.1 ").to_owned()
     }
 
@@ -168,7 +168,7 @@ async fn a_proxy_behind_a_load_balancer_names_the_client_of_a_websocket() {
         let mut stream = balancer.connect(&from(proxy)).await;
         let mut line = [0; 12];
         stream.write_all(format!("{UPGRADE}\r\nx-forwarded-for: {client}\r\n\r\n").as_bytes()).await.unwrap();
-        within_patience("an answer", stream.read_exact(&mut line)).await.unwrap();
+        within_timeout("an answer", stream.read_exact(&mut line)).await.unwrap();
         assert_eq!(String::from_utf8_lossy(&line[9..]), status, "{client} behind {proxy}");
         open.push(stream);
     }
@@ -199,7 +199,7 @@ async fn nginx_carries_chat_files_notices_and_a_failover_of_three_nodes() {
     let data = content(5_000_000);
     let files = vec![Attachment::from_bytes("survey.bin", data.clone())];
     let sent = hers.send_files(files, "", PostOptions::default()).await.unwrap();
-    let outcome = within_patience("the file", sent.outcome()).await.unwrap();
+    let outcome = within_timeout("the file", sent.outcome()).await.unwrap();
     let Outcome::Posted { seq, .. } = outcome else { panic!("{outcome:?}\n{}", nginx.access_log()) };
     wait_for_events(&his, seq).await;
     let item = his.message(seq).await.unwrap().unwrap();
@@ -226,6 +226,6 @@ async fn nginx_carries_chat_files_notices_and_a_failover_of_three_nodes() {
         let seq = say(&hers, text).await;
         let noticed =
             async { while !matches!(notices.next().await.unwrap(), Notice::Conversation(it) if it.head == seq) {} };
-        within_patience("a notice", noticed).await;
+        within_timeout("a notice", noticed).await;
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rove_client::{Notice, Notifications, Options, StoreLocation};
 use rove_tests::people::sign_up_with;
-use rove_tests::{Server, within_patience};
+use rove_tests::{Server, within_timeout};
 use tokio::net::TcpListener;
 
 use super::portals::{acceptor, beside, serve_pages};
@@ -23,7 +23,7 @@ async fn notifications_name_foreign_pages_and_continue_after_them() {
     let listener = TcpListener::bind(server.quic).await.unwrap();
     for status in [200, 401, 404] {
         let meet = async {
-            let notice = within_patience("an interruption", notices.next()).await.unwrap();
+            let notice = within_timeout("an interruption", notices.next()).await.unwrap();
             let Notice::Interrupted { error } = notice else { panic!("{notice:?}") };
             assert_eq!(error.outage().and_then(|outage| outage.status()), Some(status), "{error}");
         };
@@ -32,5 +32,5 @@ async fn notifications_name_foreign_pages_and_continue_after_them() {
     drop(listener);
     server.restart();
     let synced = async { while !matches!(notices.next().await.unwrap(), Notice::Synced { .. }) {} };
-    within_patience("notifications", synced).await;
+    within_timeout("notifications", synced).await;
 }

@@ -10,7 +10,7 @@ use rove_client::{Client, ConnectionState, ErrorKind, Options, OutageCause, Outc
 use rove_tests::certificates::renew_for_clients;
 use rove_tests::people::PASSWORD;
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{Server, alice_and_bob, within_patience};
+use rove_tests::{Server, alice_and_bob, within_timeout};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpListener, UdpSocket};
 use tokio::task::JoinSet;
@@ -94,7 +94,7 @@ async fn meets(client: &Client, cause: OutageCause, status: Option<u16>) {
         assert!(!matches!(state, ConnectionState::Closed { .. }), "{state:?}");
         client.outage().is_some_and(|outage| (outage.cause, outage.status()) == (cause, status))
     });
-    within_patience(&format!("{cause:?} {status:?}"), is_told).await.unwrap();
+    within_timeout(&format!("{cause:?} {status:?}"), is_told).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -139,7 +139,7 @@ async fn rove_5_1_3_a_message_waits_behind_portals_and_arrives_once() {
 
     drop(listener);
     server.restart();
-    assert!(matches!(within_patience("the post", post.outcome()).await, Ok(Outcome::Posted { .. })));
+    assert!(matches!(within_timeout("the post", post.outcome()).await, Ok(Outcome::Posted { .. })));
     wait_for_events(&chat, say(&chat, "after").await).await;
     assert_eq!(texts(&chat).await, ["before", "meanwhile", "after"]);
     assert_eq!((alice.outage(), alice.devices().await.unwrap().len()), (None, 1));

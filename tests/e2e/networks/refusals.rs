@@ -16,7 +16,7 @@ use rove_client::{Carrier, Client, ConnectionState, Conversation, Options, Serve
 use rove_kit::random::Random;
 use rove_tests::people::PASSWORD;
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{Server, faults, until, within_patience};
+use rove_tests::{Server, faults, until, within_timeout};
 use tokio::runtime::{Builder, Handle, Runtime};
 
 use self::{Call::*, Kind::*, Moment::*};
@@ -238,7 +238,7 @@ impl Pair {
     async fn chat_over(&mut self, wanted: Carrier) {
         let mut state = self.alice().state();
         let is_it = |state: &_| matches!(state, ConnectionState::Connected { carrier, .. } if *carrier == wanted);
-        within_patience(&format!("a session over {wanted}"), state.wait_for(is_it)).await.map(drop).unwrap();
+        within_timeout(&format!("a session over {wanted}"), state.wait_for(is_it)).await.map(drop).unwrap();
         self.chat().await;
     }
 

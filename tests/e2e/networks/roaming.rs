@@ -12,10 +12,10 @@ use rove_tests::network::Network;
 use rove_tests::people::{PASSWORD, credentials};
 use rove_tests::session::Session;
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{Server, answered, sign_up, skipped, until, within_patience};
+use rove_tests::{Server, answered, sign_up, skipped, until, within_timeout};
 
 /// Returns whether a packet has a long header with a reserved version.
-fn is_knock(packet: &[u8]) -> bool {
+fn is_probe(packet: &[u8]) -> bool {
     packet[0] >= 0x80 && packet[1..5].iter().all(|byte| byte & 0x0f == 0x0a)
 }
 
@@ -106,7 +106,7 @@ async fn the_session_goes_on_when_a_nat_forgets_its_mapping() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_knock_finds_the_end_of_a_tunnel() {
+async fn a_probe_finds_the_end_of_a_tunnel() {
     let dir = tempfile::tempdir().unwrap();
     let server = tokio::task::block_in_place(|| Server::start(dir.path()));
     let nat = server.udp_relay(AddressMapping::PerClient);
@@ -118,9 +118,9 @@ async fn a_knock_finds_the_end_of_a_tunnel() {
     talk.say_five().await;
     until("the end of the session", async || count(&alice, |event| matches!(event, TraceEvent::Lost { .. })) > 0).await;
     // Otherwise a packet of an attempt may be the first one after the tunnel.
-    nat.up.set(Rule { passes: is_knock, ..Rule::OPEN });
+    nat.up.set(Rule { passes: is_probe, ..Rule::OPEN });
     let is_reachable = |event: &TraceEvent| matches!(event, TraceEvent::Reachable { .. });
-    until("an answer to a knock", async || count(&alice, is_reachable) > 0).await;
+    until("an answer to a probe", async || count(&alice, is_reachable) > 0).await;
     nat.up.set(Rule::OPEN);
     talk.check().await;
     assert_eq!(alice.stats().reconnects, 1, "{:#?}", alice.trace());
@@ -142,7 +142,7 @@ async fn the_server_keeps_sending_while_an_event_is_unacknowledged() {
     nat.up.set(Rule::CUT);
     say(&bob.open_conversation(id).await.unwrap(), "is anybody there?").await;
     for _ in 0..2 {
-        let datagram = within_patience("a datagram", session.connection.read_datagram()).await.unwrap();
+        let datagram = within_timeout("a datagram", session.connection.read_datagram()).await.unwrap();
         assert_eq!(datagram[..], [1, 126]);
     }
 }

@@ -1,4 +1,4 @@
-//! The terminal and three nodes, with a slow link between them. No command names a time-out.
+//! The terminal and three nodes, with a slow link between them. No command names a timeout.
 
 #![allow(clippy::unwrap_used, clippy::print_stderr, reason = "a failed test shows the times of its steps")]
 

@@ -10,7 +10,7 @@ use rove_push_fakes::{Http, Webhook};
 use rove_tests::people::PASSWORD;
 use rove_tests::slow::{Shape, SlowLink};
 use rove_tests::talk::say;
-use rove_tests::{PATIENCE, sign_up, within_patience};
+use rove_tests::{TIMEOUT, sign_up, within_timeout};
 use serde_json::json;
 
 use crate::push::world::config;
@@ -33,7 +33,7 @@ async fn sign_up_and_notifications_work_with_three_nodes_and_a_dead_one() {
     for (handle, shape) in people {
         link.set(shape);
         let mut notices = Notifications::open(options(handle), None).await.unwrap();
-        let first = within_patience("notifications", notices.next()).await.unwrap();
+        let first = within_timeout("notifications", notices.next()).await.unwrap();
         assert!(matches!(first, Notice::Synced { .. }), "{shape:?}: {first:?}");
         notices.close().await;
     }
@@ -56,7 +56,7 @@ async fn an_extension_reads_a_notification_on_each_carrier() {
     let push = json!({ "content": { "conversation": id.to_string(), "seq": seq.0, "push": "1" } }).to_string();
     for shape in SHAPES {
         link.set(shape);
-        let read = read_notification(&access, push.as_bytes(), &dir.path().join("shown"), PATIENCE).await.unwrap();
+        let read = read_notification(&access, push.as_bytes(), &dir.path().join("shown"), TIMEOUT).await.unwrap();
         assert_eq!(read.source, NotificationSource::Server, "{shape:?}");
     }
 }

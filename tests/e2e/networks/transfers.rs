@@ -7,7 +7,7 @@ use rove_tests::nginx::Nginx;
 use rove_tests::people::PASSWORD;
 use rove_tests::ports::reserve;
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Server, until, within_patience};
+use rove_tests::{Server, until, within_timeout};
 
 use crate::files::library::content;
 
@@ -44,7 +44,7 @@ async fn files_outlast_the_pages_and_limits_of_a_proxy() {
     until("the outage", async || alice.upload_outage().is_some_and(|it| it.status() == Some(403))).await;
     say(&mine, "texts go on").await;
     fs::remove_file(dir.join("403")).unwrap();
-    let Ok(Outcome::Posted { seq, .. }) = within_patience("the post", post.outcome()).await else { panic!("no post") };
+    let Ok(Outcome::Posted { seq, .. }) = within_timeout("the post", post.outcome()).await else { panic!("no post") };
     assert_eq!(alice.upload_outage(), None);
     assert!((1..=3).contains(&nginx.access_log().matches("\" 413 ").count()), "{}", nginx.access_log());
 

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant, SystemTime};
 use rove_client::ids::Seq;
 use rove_tests::people::sign_up;
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Cluster, Server, http3, within_patience};
+use rove_tests::{Cluster, Server, http3, within_timeout};
 use serde_json::Value;
 
 /// Much longer than a message takes between two nodes.
@@ -22,7 +22,7 @@ async fn a_node_with_a_fast_clock_warns_and_does_not_lead() {
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(dir.path());
     let (alice, bob) = tokio::join!(sign_up(cluster.node(1), "alice"), sign_up(cluster.node(3), "bob"));
-    let id = within_patience("a conversation", alice.create_direct("bob")).await.unwrap();
+    let id = within_timeout("a conversation", alice.create_direct("bob")).await.unwrap();
     let (at_alice, at_bob) = tokio::join!(alice.open_conversation(id), bob.open_conversation(id));
     let at_alice = at_alice.unwrap();
     let at_bob = at_bob.unwrap();
@@ -69,7 +69,7 @@ async fn a_short_jump_of_the_clock_dates_no_message() {
     server.kill();
     server.restart_with_clock_file(&ahead);
     let (alice, bob) = tokio::join!(sign_up(&server, "alice"), sign_up(&server, "bob"));
-    let id = within_patience("a conversation", alice.create_direct("bob")).await.unwrap();
+    let id = within_timeout("a conversation", alice.create_direct("bob")).await.unwrap();
     let talk = alice.open_conversation(id).await.unwrap();
     say(&talk, "before").await;
     std::fs::write(&ahead, AHEAD.as_millis().to_string()).unwrap();

@@ -21,7 +21,7 @@ use rove_protocol::message::{ConversationDown, Message as _};
 use rove_tests::people::{PASSWORD, credentials, sign_up};
 use rove_tests::raw::{Raw, text_post};
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{Cluster, within_patience};
+use rove_tests::{Cluster, within_timeout};
 use serde_json::Value;
 
 /// The writer of a client that sends frames itself.
@@ -32,7 +32,7 @@ async fn any_node_serves_any_session() {
     let dir = tempfile::tempdir().unwrap();
     let cluster = Cluster::start(dir.path());
     let (alice, bob) = tokio::join!(sign_up(cluster.node(1), "alice"), sign_up(cluster.node(2), "bob"));
-    let id = within_patience("bob's account at node 1", alice.create_direct("bob")).await.unwrap();
+    let id = within_timeout("bob's account at node 1", alice.create_direct("bob")).await.unwrap();
     let at_alice = alice.open_conversation(id).await.unwrap();
     let at_bob = bob.open_conversation(id).await.unwrap();
     let mut last = Seq(0);
@@ -50,7 +50,7 @@ async fn any_node_serves_any_session() {
 /// Signs up Alice on node 1 and Bob on node 2, and opens their conversation on both.
 async fn alice_and_bob(cluster: &Cluster) -> (Client, Client, Conversation, Conversation) {
     let (alice, bob) = tokio::join!(sign_up(cluster.node(1), "alice"), sign_up(cluster.node(2), "bob"));
-    let id = within_patience("a conversation", alice.create_direct("bob")).await.expect("bob exists");
+    let id = within_timeout("a conversation", alice.create_direct("bob")).await.expect("bob exists");
     let (at_alice, at_bob) = tokio::join!(alice.open_conversation(id), bob.open_conversation(id));
     (alice, bob, at_alice.expect("a member"), at_bob.expect("a member"))
 }
@@ -60,14 +60,14 @@ async fn connected_elsewhere(client: &Client, left: u64) {
     let mut state = client.state();
     let elsewhere =
         |state: &ConnectionState| matches!(state, ConnectionState::Connected { node, .. } if node.0 != left);
-    within_patience("a connection elsewhere", state.wait_for(elsewhere)).await.expect("the client is running");
+    within_timeout("a connection elsewhere", state.wait_for(elsewhere)).await.expect("the client is running");
 }
 
 /// Waits for the acknowledgements of all posts, in order.
 async fn acknowledged(handles: Vec<PostHandle>) -> Seq {
     let mut last = Seq(0);
     for handle in handles {
-        let outcome = within_patience("the acknowledgement", handle.outcome()).await.expect("the client is running");
+        let outcome = within_timeout("the acknowledgement", handle.outcome()).await.expect("the client is running");
         let Outcome::Posted { seq, .. } = outcome else { panic!("{outcome:?}") };
         assert!(seq > last, "the posts are in order");
         last = seq;
@@ -205,10 +205,10 @@ async fn a_node_without_a_majority_refuses_posts_and_serves_history() {
     assert!(rove_tests::http3::metric(cluster.node(1), "rove_commands_refused_no_leader_total").await > 0);
     // The post stays in the outbox: it is neither lost nor rejected permanently.
     let waiting = at_alice.post("after the cut").await.expect("the outbox is not full");
-    within_patience("history", alice.connected()).await.expect("the client is running");
-    within_patience("a page", at_alice.fetch_older(Seq(4), 3)).await.expect("history is served");
+    within_timeout("history", alice.connected()).await.expect("the client is running");
+    within_timeout("a page", at_alice.fetch_older(Seq(4), 3)).await.expect("history is served");
     cluster.node_mut(2).restart();
-    let outcome = within_patience("the acknowledgement", waiting.outcome()).await.expect("the client is running");
+    let outcome = within_timeout("the acknowledgement", waiting.outcome()).await.expect("the client is running");
     assert!(matches!(outcome, Outcome::Posted { .. }), "{outcome:?}");
     // Now the same post is accepted under the same number.
     cluster.status_until(2, "two being ready", |status| nodes_in_state(status, "ready").len() == 2).await;
@@ -228,7 +228,7 @@ async fn seen(watcher: &Client, account: AccountId, online: bool) {
     let mut presence = watcher.presence().expect("the client is running");
     let shown = |map: &Arc<PresenceMap>| map.get(&account).is_some_and(|info| is_online(info) == online);
     let what = if online { "an account being seen online" } else { "an account being seen offline" };
-    within_patience(what, presence.wait_for(shown)).await.expect("the client is running");
+    within_timeout(what, presence.wait_for(shown)).await.expect("the client is running");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -246,7 +246,7 @@ async fn presence_and_typing_are_visible_on_other_nodes() {
     let mut feed = at_bob.people();
     let mut people = Vec::new();
     at_alice.set_typing(true);
-    within_patience("typing", async {
+    within_timeout("typing", async {
         while !people.iter().any(|person: &Person| person.account == alice_id && person.is_typing) {
             for change in feed.next().await.expect("the client is running") {
                 change.apply(&mut people);
@@ -257,7 +257,7 @@ async fn presence_and_typing_are_visible_on_other_nodes() {
 
     // Bob goes offline, and comes online again.
     drop((feed, at_bob));
-    within_patience("a goodbye", bob.close()).await;
+    within_timeout("a goodbye", bob.close()).await;
     seen(&alice, bob_id, false).await;
     let options = Options { name: "another device".to_owned(), ..Options::new(StoreLocation::Memory) };
     let bob = Client::log_in(&cluster.address(2), "bob", PASSWORD, options).await.expect("the password is right");

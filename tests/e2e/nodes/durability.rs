@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use rove_client::ids::Seq;
 use rove_client::{Conversation, Outcome};
 use rove_tests::people::alice_and_bob;
-use rove_tests::{Server, within_patience};
+use rove_tests::{Server, within_timeout};
 use tokio::task::JoinSet;
 
 /// Enough to interrupt many different steps, and few enough for `make test`.
@@ -39,7 +39,7 @@ async fn post_for_ever(
             waiting.push_back((text.clone(), conversation.post(&text).await.expect("the outbox is not full")));
         }
         let Some((text, handle)) = waiting.pop_front() else { break };
-        let outcome = within_patience("the acknowledgement", handle.outcome()).await.expect("the client is running");
+        let outcome = within_timeout("the acknowledgement", handle.outcome()).await.expect("the client is running");
         let Outcome::Posted { seq, .. } = outcome else { panic!("{text}: {outcome:?}") };
         assert_eq!(posts.insert(seq, text), None, "two posts have the same seq");
         acknowledged.send_modify(|count| *count += 1);
@@ -62,7 +62,7 @@ async fn every_acknowledged_post_survives_sigkill_under_load() {
 
     for _ in 0..KILLS {
         let enough = *count.borrow_and_update() + POSTS_PER_LIFE;
-        within_patience("progress", count.wait_for(|count| *count >= enough)).await.expect("the clients post");
+        within_timeout("progress", count.wait_for(|count| *count >= enough)).await.expect("the clients post");
         server.kill();
         server.restart();
     }
@@ -77,7 +77,7 @@ async fn every_acknowledged_post_survives_sigkill_under_load() {
     let last = *posts.keys().next_back().expect("there are posts");
     for conversation in [at_alice, at_bob] {
         let mut updates = conversation.updates();
-        within_patience("catching up", async {
+        within_timeout("catching up", async {
             while conversation.cursor() < last {
                 updates.changed().await.expect("the client is running");
             }

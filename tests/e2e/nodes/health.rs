@@ -10,7 +10,7 @@ use rove_tests::files::write_picture;
 use rove_tests::http3::{call, metric};
 use rove_tests::person::Person;
 use rove_tests::talk::say;
-use rove_tests::{Cluster, Rove, Server, sign_up, until, within_patience};
+use rove_tests::{Cluster, Rove, Server, sign_up, until, within_timeout};
 use serde_json::{Value, json};
 use tokio::task::block_in_place;
 
@@ -73,7 +73,7 @@ async fn the_users_of_a_node_with_a_low_disk_continue_at_another_one() {
     let mut body = stream.await.unwrap().body;
     let mut events = String::new();
     while !events.contains("event: synced") {
-        let piece = within_patience("an event", futures::StreamExt::next(&mut body)).await;
+        let piece = within_timeout("an event", futures::StreamExt::next(&mut body)).await;
         events.push_str(std::str::from_utf8(&piece.unwrap_or_else(|| panic!("{events}")).unwrap()).unwrap());
     }
 

@@ -21,7 +21,7 @@ use rove_client::{Client, Conversation};
 use rove_tests::cluster::edit;
 use rove_tests::server::{binary, run};
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{Cluster, Server, certificates, http3, sign_up, until, within_patience};
+use rove_tests::{Cluster, Server, certificates, http3, sign_up, until, within_timeout};
 use serde_json::Value;
 use tokio::task::block_in_place;
 use tokio_rustls::rustls;
@@ -58,7 +58,7 @@ async fn settled(cluster: &Cluster, node: u64, nodes: usize) -> Value {
 
 pub(crate) async fn talk(one: &Server, other: &Server) -> ([Client; 2], [Conversation; 2]) {
     let (alice, bob) = tokio::join!(sign_up(one, "alice"), sign_up(other, "bob"));
-    let id = within_patience("a conversation", alice.create_direct("bob")).await.unwrap();
+    let id = within_timeout("a conversation", alice.create_direct("bob")).await.unwrap();
     let (at_alice, at_bob) = tokio::join!(alice.open_conversation(id), bob.open_conversation(id));
     ([alice, bob], [at_alice.unwrap(), at_bob.unwrap()])
 }
@@ -232,7 +232,7 @@ async fn a_server_with_another_authority_never_gets_the_secret() {
     let handshake = tokio::spawn(async move { server.accept().await.unwrap().await.is_ok() });
 
     fails(cluster.join(&token, 2).args(["--address", &address]), "another certificate authority");
-    assert!(!within_patience("the end of the handshake", handshake).await.unwrap(), "the handshake was completed");
+    assert!(!within_timeout("the end of the handshake", handshake).await.unwrap(), "the handshake was completed");
     succeeds(&mut cluster.join(&token, 2));
 }
 

@@ -15,7 +15,7 @@ use rove_tests::cluster::command;
 use rove_tests::people::{self, sign_up};
 use rove_tests::raw::{Raw, text_post};
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{Cluster, Server, http3, within_patience};
+use rove_tests::{Cluster, Server, http3, within_timeout};
 use serde_json::Value;
 
 fn ready(status: &Value) -> usize {
@@ -54,7 +54,7 @@ async fn a_node_is_rebuilt_on_an_empty_disk_and_its_old_disk_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(dir.path());
     let (alice, bob) = tokio::join!(sign_up(cluster.node(1), "alice"), sign_up(cluster.node(2), "bob"));
-    let id = within_patience("a conversation", alice.create_direct("bob")).await.unwrap();
+    let id = within_timeout("a conversation", alice.create_direct("bob")).await.unwrap();
     let (at_alice, at_bob) = tokio::join!(alice.open_conversation(id), bob.open_conversation(id));
     let at_alice = at_alice.unwrap();
     let at_bob = at_bob.unwrap();
@@ -92,7 +92,7 @@ async fn a_node_is_rebuilt_on_an_empty_disk_and_its_old_disk_is_refused() {
         expected.push(format!("meanwhile {number}"));
         last = say(&at_alice, expected.last().unwrap()).await;
     }
-    let (code, out, progress) = within_patience("the rebuild", replacing).await.unwrap();
+    let (code, out, progress) = within_timeout("the rebuild", replacing).await.unwrap();
     assert_eq!(code, Some(0), "{progress}");
     assert!(
         out.contains("node 3 has been replaced: it has a replica of all 7 partitions and votes in 7")
@@ -117,7 +117,7 @@ async fn a_node_is_rebuilt_on_an_empty_disk_and_its_old_disk_is_refused() {
     cluster.node_mut(1).kill();
     expected.push("after".to_owned());
     let handle = at_bob.post("after").await.unwrap();
-    let outcome = within_patience("the acknowledgement", handle.outcome()).await.unwrap();
+    let outcome = within_timeout("the acknowledgement", handle.outcome()).await.unwrap();
     let Outcome::Posted { seq, .. } = outcome else { panic!("{outcome:?}") };
     assert!(seq > last);
     wait_for_events(&at_bob, seq).await;
@@ -199,7 +199,7 @@ async fn a_node_is_added_and_another_one_removed() {
     cluster.status_until(1, "all three being ready", |status| ready(status) == 3).await;
     let alice = sign_up(cluster.node(3), "alice").await;
     let bob = sign_up(cluster.node(2), "bob").await;
-    let id = within_patience("a conversation", alice.create_direct("bob")).await.unwrap();
+    let id = within_timeout("a conversation", alice.create_direct("bob")).await.unwrap();
     let talk = alice.open_conversation(id).await.unwrap();
     say(&talk, "one").await;
     refused(&cluster, 1, &["add", "4"], &["node 4 has not connected to this node"]);
@@ -231,7 +231,7 @@ async fn a_node_is_added_and_another_one_removed() {
     // certainly in all six partitions.
     let carol = sign_up(cluster.node(4), "carol").await;
     for number in 0..24 {
-        let group = within_patience("a group", carol.create_group(&format!("group {number}"), &[])).await.unwrap();
+        let group = within_timeout("a group", carol.create_group(&format!("group {number}"), &[])).await.unwrap();
         let group = carol.open_conversation(group).await.unwrap();
         let seq = say(&group, "from the fourth node").await;
         wait_for_events(&group, seq).await;
@@ -316,7 +316,7 @@ async fn a_forced_removal_waits_for_a_majority_and_answers_in_json() {
     // Two of the nodes would remain, and one of them does not run.
     let alice = sign_up(cluster.node(1), "alice").await;
     let bob = sign_up(cluster.node(1), "bob").await;
-    let id = within_patience("a conversation", alice.create_direct("bob")).await.unwrap();
+    let id = within_timeout("a conversation", alice.create_direct("bob")).await.unwrap();
     let talk = alice.open_conversation(id).await.unwrap();
     cluster.node_mut(3).kill();
     cluster.status_until(1, "node 3 being missed", |status| ready(status) == 2).await;
@@ -329,7 +329,7 @@ async fn a_forced_removal_waits_for_a_majority_and_answers_in_json() {
     assert!(!removing.is_finished(), "there is no majority without node 2");
 
     tokio::task::block_in_place(|| cluster.node_mut(3).restart());
-    let (code, out, error) = within_patience("the removal", removing).await.unwrap();
+    let (code, out, error) = within_timeout("the removal", removing).await.unwrap();
     assert_eq!((code, error.as_str()), (Some(0), ""));
     let members: Value = serde_json::from_str(&out).unwrap();
     assert_eq!(members["nodes"][1]["standing"], "removed", "{members}");
@@ -412,7 +412,7 @@ async fn membership_commands_on_a_single_node_explain_what_is_missing() {
 async fn talk_alone(cluster: &Cluster) -> (Client, Client, Conversation) {
     let alice = sign_up(cluster.node(1), "alice").await;
     let bob = sign_up(cluster.node(1), "bob").await;
-    let id = within_patience("a conversation", alice.create_direct("bob")).await.unwrap();
+    let id = within_timeout("a conversation", alice.create_direct("bob")).await.unwrap();
     let talk = alice.open_conversation(id).await.unwrap();
     say(&talk, "alone").await;
     (alice, bob, talk)

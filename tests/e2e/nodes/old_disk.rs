@@ -15,7 +15,7 @@ use rove_tests::cluster::edit;
 use rove_tests::files::copy;
 use rove_tests::people::sign_up;
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{Cluster, within_patience};
+use rove_tests::{Cluster, within_timeout};
 use serde_json::{Value, json};
 
 /// How long nodes 1 and 3 run without node 2. After that, node 2 can no longer confirm the disk of
@@ -29,7 +29,7 @@ const WAITS: &str = "waiting for one of these nodes, to confirm that the data di
 async fn without_node_2(dir: &Path) -> (Cluster, [Client; 2], [Conversation; 2]) {
     let mut cluster = Cluster::start(dir);
     let (alice, bob) = tokio::join!(sign_up(cluster.node(1), "alice"), sign_up(cluster.node(3), "bob"));
-    let id = within_patience("a conversation", alice.create_direct("bob")).await.unwrap();
+    let id = within_timeout("a conversation", alice.create_direct("bob")).await.unwrap();
     let (at_alice, at_bob) = tokio::join!(alice.open_conversation(id), bob.open_conversation(id));
     let at_alice = at_alice.unwrap();
     let at_bob = at_bob.unwrap();

@@ -12,7 +12,7 @@ use std::time::Duration;
 use rove_client::{Client, ConnectionState};
 use rove_tests::people::sign_up;
 use rove_tests::talk::Posting;
-use rove_tests::{Cluster, within_patience};
+use rove_tests::{Cluster, within_timeout};
 use serde_json::Value;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -34,7 +34,7 @@ async fn ask_on(client: &Client, peer: &str, mut stop: watch::Receiver<bool>) ->
     while !*stop.borrow_and_update() {
         beat.tick().await;
         let requests = async { client.create_direct(peer).await.map(drop).and(client.devices().await.map(drop)) };
-        within_patience("two answers", requests).await.map_err(|error| format!("{error:?}"))?;
+        within_timeout("two answers", requests).await.map_err(|error| format!("{error:?}"))?;
         answers += 2;
     }
     Ok(answers)
@@ -64,10 +64,10 @@ async fn apps_see_no_error_during_a_rolling_restart() {
         people.push(sign_up(cluster.node(node), handle).await);
     }
     let accounts: Vec<_> = people[1..].iter().map(Client::account).collect();
-    let group = within_patience("a group", people[0].create_group("all", &accounts)).await.unwrap();
+    let group = within_timeout("a group", people[0].create_group("all", &accounts)).await.unwrap();
     let mut conversations = Vec::new();
     for person in &people {
-        within_patience("the inbox", person.synced()).await.unwrap();
+        within_timeout("the inbox", person.synced()).await.unwrap();
         conversations.push(person.open_conversation(group).await.unwrap());
     }
 
@@ -90,7 +90,7 @@ async fn apps_see_no_error_during_a_rolling_restart() {
     }
     posting.progress(100).await;
     stop.send_replace(true);
-    while let Some(app) = within_patience("the last answers", apps.join_next()).await {
+    while let Some(app) = within_timeout("the last answers", apps.join_next()).await {
         let answers = app.unwrap().unwrap_or_else(|wrong| panic!("an app got an error: {wrong}"));
         assert!(answers > 50, "too few answers: {answers}");
     }

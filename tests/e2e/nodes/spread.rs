@@ -13,7 +13,7 @@ use rove_tests::http3::metric;
 use rove_tests::people::{alice_and_bob, credentials, logged_in};
 use rove_tests::raw::{Credentials, Raw, text_post};
 use rove_tests::talk::{Posting, say, wait_for_events};
-use rove_tests::{Cluster, Server, answered, until, within_patience};
+use rove_tests::{Cluster, Server, answered, until, within_timeout};
 use serde_json::{Value, json};
 
 /// A text without repetitions, so that compression leaves it as it is.
@@ -186,7 +186,7 @@ async fn a_thin_node_delivers_without_remote_reads_and_keeps_no_deleted_text() {
     let before = metric(cluster.node(4), reads).await;
     assert_eq!(raw.history(id).await.unwrap()[0], SECRET);
     assert_eq!(metric(cluster.node(4), reads).await, before + 1, "a page is one read");
-    _ = within_patience("the deletion", chat.delete(secret).await.unwrap().outcome()).await.unwrap();
+    _ = within_timeout("the deletion", chat.delete(secret).await.unwrap().outcome()).await.unwrap();
     assert!(!raw.history(id).await.unwrap().contains(&SECRET.to_owned()));
     until("the end of the last copy", async || containing(cluster.dir(), SECRET).is_empty()).await;
 }
@@ -229,7 +229,7 @@ async fn six_spread_nodes_change_and_fail_while_people_post() {
     cluster.status_until(1, "node 4 being noticed", |status| status["members"]["waiting"][0]["node"] == 4).await;
     let deletion = group.delete(secret).await.unwrap();
     done(&cluster, 1, &["replace", "4"]);
-    _ = within_patience("the deletion", deletion.outcome()).await.unwrap();
+    _ = within_timeout("the deletion", deletion.outcome()).await.unwrap();
     cluster.wait_for_node(4, starting);
     only_voters_are_whole(&cluster, 4).await;
 

@@ -10,7 +10,7 @@ use rove_protocol::registry::{ErrorCode, StreamType};
 use rove_tests::people::{credentials, logged_in, sign_up};
 use rove_tests::raw::{Credentials, Raw, RawStream, text_post};
 use rove_tests::talk::say;
-use rove_tests::{Cluster, within_patience};
+use rove_tests::{Cluster, within_timeout};
 
 const WRITER: WriterId = WriterId([7; 16]);
 /// More than a node's socket buffer and the other nodes' flight of unacknowledged data. So a paused
@@ -25,7 +25,7 @@ async fn leave_behind(conversation: &Conversation) {
         handles.push(conversation.post(&"x".repeat(LETTERS)).await.unwrap());
     }
     for handle in handles {
-        _ = within_patience("an acknowledgement", handle.outcome()).await.unwrap();
+        _ = within_timeout("an acknowledgement", handle.outcome()).await.unwrap();
     }
 }
 
@@ -69,7 +69,7 @@ async fn rove_3_4_10_a_node_that_lags_confirms_only_the_newest_head() {
     let cluster = Cluster::start(dir.path());
     let alice = sign_up(cluster.node(2), "alice").await;
     let bob: Credentials = credentials(cluster.node(1), "bob").await;
-    let id = within_patience("a conversation", alice.create_direct("bob")).await.unwrap();
+    let id = within_timeout("a conversation", alice.create_direct("bob")).await.unwrap();
     let at_alice = alice.open_conversation(id).await.unwrap();
     say(&at_alice, "hello").await;
     let (at_lagging, _control) = Raw::welcomed(cluster.node(1), &bob).await;
@@ -99,9 +99,9 @@ async fn rove_3_4_11_a_member_that_was_added_again_is_not_sent_away() {
     let alice = sign_up(cluster.node(2), "alice").await;
     let bob: Credentials = credentials(cluster.node(1), "bob").await;
     let members: [AccountId; 1] = [bob.account];
-    let id = within_patience("a group", alice.create_group("friends", &members)).await.unwrap();
+    let id = within_timeout("a group", alice.create_group("friends", &members)).await.unwrap();
     let at_alice = alice.open_conversation(id).await.unwrap();
-    within_patience("the removal", alice.change_members(id, &[(bob.account, Role::None)])).await.unwrap();
+    within_timeout("the removal", alice.change_members(id, &[(bob.account, Role::None)])).await.unwrap();
     let (at_lagging, _control) = Raw::welcomed(cluster.node(1), &bob).await;
     let (mut stream, _) = open(&at_lagging, id).await;
     let removed = Seq(2);
@@ -109,7 +109,7 @@ async fn rove_3_4_11_a_member_that_was_added_again_is_not_sent_away() {
 
     cluster.node(1).pause();
     leave_behind(&at_alice).await;
-    within_patience("the return", alice.change_members(id, &[(bob.account, Role::Member)])).await.unwrap();
+    within_timeout("the return", alice.change_members(id, &[(bob.account, Role::Member)])).await.unwrap();
     let last = say(&at_alice, "welcome back").await;
     swap(&cluster);
     let (mut stream, opened) = open(&at_lagging, id).await;
@@ -131,7 +131,7 @@ async fn rove_6_3_8_a_post_in_a_paused_node_does_not_pass_a_fence() {
     let alice = sign_up(cluster.node(2), "alice").await;
     let old_phone = credentials(cluster.node(1), "bob").await;
     let new_phone = logged_in(cluster.node(2), "bob").await.0;
-    let id = within_patience("a conversation", alice.create_direct("bob")).await.unwrap();
+    let id = within_timeout("a conversation", alice.create_direct("bob")).await.unwrap();
     let open = |writer| Open::new(id, Seq(1), Seq(1), writer).with_fence(0).to_frame();
     let (before, _control) = Raw::welcomed(cluster.node(1), &old_phone).await;
     let mut late = before.stream(StreamType::Conversation, &open(WRITER)).await;

@@ -18,7 +18,7 @@ use rove_tests::cluster::edit;
 use rove_tests::people::sign_up;
 use rove_tests::server::run;
 use rove_tests::talk::Posting;
-use rove_tests::{Cluster, within_patience};
+use rove_tests::{Cluster, within_timeout};
 use serde_json::Value;
 
 /// Unanswered posts of each person.
@@ -46,7 +46,7 @@ async fn people_who_talk(cluster: &Cluster) -> (Client, Client, Posting) {
         cluster.status_until(node, "all three being ready", all_ready).await;
     }
     let (alice, bob) = tokio::join!(sign_up(cluster.node(1), "alice"), sign_up(cluster.node(2), "bob"));
-    let id = within_patience("a conversation", alice.create_direct("bob")).await.unwrap();
+    let id = within_timeout("a conversation", alice.create_direct("bob")).await.unwrap();
     let (at_alice, at_bob) = tokio::join!(alice.open_conversation(id), bob.open_conversation(id));
     let posting = Posting::start(&[&at_alice.unwrap(), &at_bob.unwrap()], IN_FLIGHT);
     posting.progress(MEANWHILE).await;
@@ -68,7 +68,7 @@ fn log(home: &Path) -> String {
 /// Waits until a line of the log in `home` contains all of these words.
 async fn wait_for_log(home: &Path, words: &[&str]) {
     let is_logged = || log(home).lines().any(|line| words.iter().all(|word| line.contains(word)));
-    let deadline = tokio::time::Instant::now() + rove_tests::PATIENCE;
+    let deadline = tokio::time::Instant::now() + rove_tests::TIMEOUT;
     while !is_logged() {
         assert!(tokio::time::Instant::now() < deadline, "{words:?} is not in\n{}", log(home));
         // The condition depends on another process, which sends no notification.

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 use rove_tests::server::binary;
-use rove_tests::{Cluster, Server, until, within_patience};
+use rove_tests::{Cluster, Server, until, within_timeout};
 use serde_json::{Value, json};
 use tokio::process::{Child, Command};
 use tokio::task::block_in_place;
@@ -37,7 +37,7 @@ impl Wait {
     }
 
     async fn succeeds(self) -> String {
-        let output = within_patience("the end of the wait", self.process.wait_with_output()).await.unwrap();
+        let output = within_timeout("the end of the wait", self.process.wait_with_output()).await.unwrap();
         assert!(output.status.success(), "{}", fs::read_to_string(&self.progress).unwrap());
         String::from_utf8(output.stdout).unwrap()
     }

@@ -39,7 +39,7 @@ fn first_start(dir: &Path, flags: &str, variables: &[(&str, &str)]) {
     command.envs(variables.iter().copied());
     let log = std::fs::File::create(dir.join("first.log")).unwrap();
     let (_process, announcement) = ServerProcess::spawn(command, log).unwrap();
-    announcement.wait(rove_tests::PATIENCE).unwrap();
+    announcement.wait(rove_tests::TIMEOUT).unwrap();
 }
 
 async fn scrape(server: &Server, token: &str) -> u16 {

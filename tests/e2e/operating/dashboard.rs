@@ -15,7 +15,7 @@ use std::time::{Instant, SystemTime};
 use rove_tests::http3::{metric, metrics};
 use rove_tests::talk::{Posting, say, wait_for_events};
 use rove_tests::tools::has_program;
-use rove_tests::{Cluster, PATIENCE, Server, alice_and_bob, answered, sign_up, until};
+use rove_tests::{Cluster, Server, TIMEOUT, alice_and_bob, answered, sign_up, until};
 use serde_json::{Value, json};
 use tokio::task::block_in_place;
 
@@ -62,7 +62,7 @@ impl Prometheus {
     fn get(&self, path: &str) -> Value {
         let mut stream = TcpStream::connect(&self.address).unwrap();
         let mut answer = String::new();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
         stream.write_all(format!("GET /api/v1/{path} HTTP/1.0\r\n\r\n").as_bytes()).unwrap();
         stream.read_to_string(&mut answer).unwrap();
         assert!(answer.starts_with("HTTP/1.0 200"), "{answer}");
@@ -221,5 +221,5 @@ async fn histograms_count_posts_and_live_events_and_the_process_is_described() {
         assert!(sample(&server, &format!("process_{name}")).await > 0.0, "{name}");
     }
     let started = SystemTime::UNIX_EPOCH.elapsed().unwrap().saturating_sub(began.elapsed()).as_secs();
-    assert!(metric(&server, "process_start_time_seconds").await.abs_diff(started) <= PATIENCE.as_secs());
+    assert!(metric(&server, "process_start_time_seconds").await.abs_diff(started) <= TIMEOUT.as_secs());
 }

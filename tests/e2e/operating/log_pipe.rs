@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use nix::fcntl::{FcntlArg, OFlag, fcntl};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use rove_tests::PATIENCE;
+use rove_tests::TIMEOUT;
 use rove_tests::server::{binary, run};
 use serde_json::Value;
 
@@ -44,7 +44,7 @@ impl Node {
     }
 
     fn exit_code(&mut self) -> Option<i32> {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             if let Some(status) = self.process.try_wait().unwrap() {
                 return status.code();
@@ -96,7 +96,7 @@ fn the_log_and_a_metric_count_the_dropped_lines() {
         let count = metrics.lines().find_map(|line| line.strip_prefix("rove_log_lines_dropped_total "));
         count.unwrap().parse::<u64>().unwrap()
     };
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + TIMEOUT;
     while dropped(&node) == 0 {
         assert!(Instant::now() < deadline, "no line is dropped");
         kill(Pid::from_raw(node.process.id().cast_signed()), Signal::SIGHUP).unwrap();

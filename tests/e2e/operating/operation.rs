@@ -19,7 +19,7 @@ use rove_tests::people::{alice_and_bob, credentials};
 use rove_tests::raw::Raw;
 use rove_tests::server::binary;
 use rove_tests::talk::say;
-use rove_tests::{Server, http3, within_patience};
+use rove_tests::{Server, http3, within_timeout};
 use tokio::net::UdpSocket;
 use tokio::task::JoinSet;
 
@@ -33,7 +33,7 @@ async fn sigterm_sends_go_away_and_exits_with_zero() {
     let stopped = tokio::task::spawn_blocking(move || (server.terminate(), server));
     let frame = control.next().await.expect("a last frame");
     assert!(matches!(ControlDown::decode(frame), Ok(Some(ControlDown::GoAway(_)))));
-    let (status, mut server) = within_patience("the exit", stopped).await.unwrap();
+    let (status, mut server) = within_timeout("the exit", stopped).await.unwrap();
     assert!(status.success(), "{status}\n{}", server.log());
     server.restart();
 }
@@ -65,7 +65,7 @@ async fn sigterm_does_not_wait_for_an_unfinished_handshake() {
     let _relay = JoinSet::from_iter([relay_the_first_flight(socket, server.quic)]);
     let stalled = Raw::connect_at(&server, address).await;
     server.ask_to_stop();
-    within_patience("the end of the handshake", stalled.connection.closed()).await;
+    within_timeout("the end of the handshake", stalled.connection.closed()).await;
     assert!(!session.connection.is_closed(), "a session has `drain_s` to move");
     drop(session);
     assert!(tokio::task::spawn_blocking(move || server.ended()).await.unwrap().success());
@@ -77,13 +77,13 @@ async fn messages_survive_a_graceful_restart() {
     let mut server = Server::start(dir.path());
     let (alice, bob, id) = alice_and_bob(&server).await;
     let at_alice = alice.open_conversation(id).await.unwrap();
-    let outcome = within_patience("the acknowledgement", at_alice.post("remember").await.unwrap().outcome()).await;
+    let outcome = within_timeout("the acknowledgement", at_alice.post("remember").await.unwrap().outcome()).await;
     assert!(matches!(outcome, Ok(rove_client::Outcome::Posted { .. })), "{outcome:?}");
     assert!(server.terminate().success());
     server.restart();
     let at_bob = bob.open_conversation(id).await.unwrap();
     let mut updates = at_bob.updates();
-    within_patience("bob reads it", async {
+    within_timeout("bob reads it", async {
         while at_bob.cursor().0 < 2 {
             updates.changed().await.expect("the client is running");
         }

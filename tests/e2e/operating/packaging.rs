@@ -14,7 +14,7 @@ use std::process::Command;
 
 use rove_tests::server::{binary, run};
 use rove_tests::tools::{has_program, has_python, python};
-use rove_tests::{Cluster, PATIENCE, Server, http3, skipped, until};
+use rove_tests::{Cluster, Server, TIMEOUT, http3, skipped, until};
 
 /// Runs packaging/test/containers.py, if the `tool` that reads the file is installed.
 fn containers(name: &str, tool: &str) {
@@ -70,7 +70,7 @@ struct Systemd(UnixDatagram);
 impl Systemd {
     fn at(path: &Path) -> Self {
         let socket = UnixDatagram::bind(path).unwrap();
-        socket.set_read_timeout(Some(PATIENCE)).unwrap();
+        socket.set_read_timeout(Some(TIMEOUT)).unwrap();
         Self(socket)
     }
 
@@ -109,7 +109,7 @@ fn systemd_and_the_health_check_follow_the_state_of_a_node() {
     cluster.node_mut(3).kill();
     systemd.until("STATUS=not ready: it reaches no leader");
     // The node has to learn this for each partition.
-    let deadline = std::time::Instant::now() + PATIENCE;
+    let deadline = std::time::Instant::now() + TIMEOUT;
     while health().0 != Some(1) {
         assert!(std::time::Instant::now() < deadline, "the node stays healthy");
     }

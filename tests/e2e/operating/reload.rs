@@ -17,7 +17,7 @@ use rove_tests::cluster::edit;
 use rove_tests::people::{alice_and_bob, sign_up};
 use rove_tests::server::binary;
 use rove_tests::talk::say;
-use rove_tests::{Cluster, Server, http3, within_patience};
+use rove_tests::{Cluster, Server, http3, within_timeout};
 use serde_json::{Value, json};
 
 const DAY: u64 = 24 * 3_600;
@@ -57,14 +57,14 @@ impl Device {
     }
 
     async fn certificate(&self, server: &Server) -> CertificateDer<'static> {
-        let connection = within_patience("a connection", self.connecting(server)).await.unwrap();
+        let connection = within_timeout("a connection", self.connecting(server)).await.unwrap();
         let chain = connection.peer_identity().unwrap().downcast::<Vec<CertificateDer<'static>>>().unwrap();
         chain[0].clone()
     }
 
     /// Connects until the server accepts early data, which needs a stored TLS session.
     async fn resumes(&self, server: &Server) {
-        within_patience("0-RTT", async {
+        within_timeout("0-RTT", async {
             loop {
                 match self.connecting(server).into_0rtt() {
                     Ok((_connection, accepted)) => {
@@ -111,7 +111,7 @@ async fn a_renewed_certificate_is_served_after_a_reload_and_no_session_ends() {
     let answer = reloaded(&server);
     assert!(answer["warnings"][0].as_str().unwrap().contains("next_pins"), "{answer}");
     let pin = answer["pin"].as_str().unwrap().to_owned();
-    assert!(within_patience("an answer", Device::new(&old_trust).connecting(&server)).await.is_err());
+    assert!(within_timeout("an answer", Device::new(&old_trust).connecting(&server)).await.is_err());
     server.pinned(&pin);
     assert_ne!(Device::new(&server.address().trust).certificate(&server).await, second);
     let (_, discovery) = http3::get(&server, "/v1/discovery").await;
@@ -188,7 +188,7 @@ async fn settings_take_effect_or_are_named_as_needing_a_restart() {
     // The limit is reached already.
     edit(dir.path(), |text| format!("max_connections = 1\n{text}"));
     assert_eq!(reloaded(&server)["changed"], json!(["max_connections"]));
-    let refused = within_patience("an answer", Device::new(&server.address().trust).connecting(&server)).await;
+    let refused = within_timeout("an answer", Device::new(&server.address().trust).connecting(&server)).await;
     assert!(refused.is_err(), "alice uses the only connection");
     let config = dir.path().join("rove.toml");
     let metrics = rove_tests::server::run(&["admin", "metrics", "--config", config.to_str().unwrap()]);

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rove_client::ids::ConversationId;
 use rove_client::{Attachment, Error, Phone, PhoneSystem as _, PostOptions, Unsent};
-use rove_tests::{until, within_patience};
+use rove_tests::{until, within_timeout};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 
@@ -96,7 +96,7 @@ impl App {
 
     async fn answer(&mut self) -> String {
         loop {
-            let line = within_patience("the app's answer", self.answers.next_line()).await.unwrap();
+            let line = within_timeout("the app's answer", self.answers.next_line()).await.unwrap();
             if let Some(answer) = line.expect("the app runs").strip_prefix(ANSWER) {
                 return answer.to_owned();
             }
@@ -120,7 +120,7 @@ impl App {
 
     /// Ends the input of the app, and waits for its end.
     pub(super) async fn quit(mut self) {
-        within_patience("the end of the app", self.child.wait()).await.unwrap();
+        within_timeout("the end of the app", self.child.wait()).await.unwrap();
     }
 
     /// Counts the open descriptors whose name contains `part`.
@@ -137,7 +137,7 @@ impl App {
     /// Checks that the system may suspend the app.
     pub(super) async fn check_asleep(&self) {
         assert_eq!(self.open("alice.db"), 0, "files of the store are open");
-        // QUIC keeps its socket for three time-outs after a handshake that got no answer.
+        // QUIC keeps its socket for three timeouts after a handshake that got no answer.
         until("the end of all sockets", async || !self.has_sockets()).await;
     }
 }

@@ -6,7 +6,7 @@ use futures::StreamExt as _;
 use rove_client::{ConnectionState, Error};
 use rove_tests::people::PASSWORD;
 use rove_tests::talk::say;
-use rove_tests::{PATIENCE, sign_up, until, within_patience};
+use rove_tests::{TIMEOUT, sign_up, until, within_timeout};
 
 use super::app::App;
 use super::{World, client, phone};
@@ -36,7 +36,7 @@ async fn a_job_finishes_the_upload_of_a_process_that_was_killed() {
     let before = world.relay.budget.passed();
     world.relay.budget.allow(SIZE * 3 / 4);
     app.tell(&["show", &format!("file film {SIZE}"), "leave"]).await;
-    within_patience("the end of the allowed bytes", world.relay.budget.stuck()).await;
+    within_timeout("the end of the allowed bytes", world.relay.budget.stuck()).await;
     until("the request for a job", async || world.has_job()).await;
     app.kill().await;
 
@@ -64,7 +64,7 @@ async fn a_reply_reaches_a_conversation_that_the_store_does_not_know() {
     say(&at_carol, "Lunch?").await;
 
     let phone = phone(world.dir.path(), None);
-    assert!(phone.reply(id, "Yes", PATIENCE).await.unwrap().is_empty());
+    assert!(phone.reply(id, "Yes", TIMEOUT).await.unwrap().is_empty());
     until("the reply", async || at_carol.summary().is_some_and(|summary| summary.unread == 1)).await;
     let alice = client(&phone).await;
     assert_eq!(*alice.state().borrow(), ConnectionState::Paused);
@@ -82,7 +82,7 @@ async fn a_phone_logs_out_in_the_background_and_in_again() {
     assert!(matches!(phone.log_in(&address, "bob", PASSWORD).await, Err(Error::AlreadyLoggedIn)));
     assert!(phone.log_out().await.unwrap(), "the server has revoked the device");
     assert!(phone.client().await.unwrap().is_none());
-    assert!(phone.run_job(PATIENCE).await.unwrap().is_empty());
+    assert!(phone.run_job(TIMEOUT).await.unwrap().is_empty());
     assert!(matches!(phone.reply(world.id(), "Hi", Duration::ZERO).await, Err(Error::NotLoggedIn)));
 
     phone.set_on_screen(true);

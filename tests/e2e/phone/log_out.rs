@@ -6,7 +6,7 @@ use std::time::Duration;
 use rove_client::ids::DeviceId;
 use rove_client::{Client, Error, Options, Phone, StoreLocation};
 use rove_tests::people::PASSWORD;
-use rove_tests::{PATIENCE, until};
+use rove_tests::{TIMEOUT, until};
 
 use super::{KeyChain, World, client, phone};
 
@@ -50,7 +50,7 @@ async fn rove_7_4_5_a_job_finishes_a_logout_that_had_no_network() {
     let phone = phone(world.dir.path(), Some(&chain));
     assert!(phone.run_job(Duration::from_millis(100)).await.is_err(), "the system has to run the job again");
     repair_network(&world);
-    assert!(phone.run_job(PATIENCE).await.unwrap().is_empty());
+    assert!(phone.run_job(TIMEOUT).await.unwrap().is_empty());
     assert!(!is_listed(&laptop, device).await);
     assert_eq!(unfinished(&world), 0);
 }
@@ -62,7 +62,7 @@ async fn a_push_for_the_previous_user_finishes_its_logout() {
     let (laptop, device) = log_out_offline(&world, &phone(world.dir.path(), Some(&chain))).await;
     repair_network(&world);
     // The extension ends right after its call.
-    let read = phone(world.dir.path(), Some(&chain)).read_push(b"{}", PATIENCE).await;
+    let read = phone(world.dir.path(), Some(&chain)).read_push(b"{}", TIMEOUT).await;
     assert!(matches!(read, Err(Error::NotLoggedIn)));
     assert!(!is_listed(&laptop, device).await);
 }

@@ -1,7 +1,7 @@
 //! Notifications that are on the screen while their messages change.
 
 use rove_tests::talk::say;
-use rove_tests::within_patience;
+use rove_tests::within_timeout;
 
 use super::{World, client, phone};
 
@@ -21,11 +21,11 @@ async fn a_phone_learns_which_notified_messages_have_changed() {
     let phone = phone(world.dir.path(), None);
     phone.set_on_screen(true);
     let _alice = client(&phone).await;
-    assert_eq!(within_patience("the changes", phone.outdated(id, &shown)).await, [deleted, edited]);
+    assert_eq!(within_timeout("the changes", phone.outdated(id, &shown)).await, [deleted, edited]);
 
     // The conversation is closed, and the store lacks the message.
     "new".clone_into(&mut shown[1].1);
     let (outdated, _) =
-        tokio::join!(within_patience("the deletion", phone.outdated(id, &shown[1..])), bob.delete(later));
+        tokio::join!(within_timeout("the deletion", phone.outdated(id, &shown[1..])), bob.delete(later));
     assert_eq!(outdated, [later]);
 }

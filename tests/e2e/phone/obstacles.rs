@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use rove_client::{Attachment, Error, Obstacle, Phone, PostOptions};
-use rove_tests::{PATIENCE, answered, skipped};
+use rove_tests::{TIMEOUT, answered, skipped};
 
 use super::app::App;
 use super::{KeyChain, World, client, end, phone};
@@ -38,11 +38,11 @@ async fn a_locked_key_chain_is_named_and_loses_nothing() {
     let phone = phone(world.dir.path(), Some(&chain));
     let locked = Some(Obstacle::SecretsLocked);
     assert_eq!(obstacle(phone.client().await), locked);
-    assert_eq!(obstacle(phone.run_job(PATIENCE).await), locked);
+    assert_eq!(obstacle(phone.run_job(TIMEOUT).await), locked);
     assert_eq!(obstacle(phone.log_in(&world.server.address(), "bob", "any password").await), locked);
     assert!(world.has_job());
     chain.is_locked.store(false, Ordering::SeqCst);
-    assert!(phone.run_job(PATIENCE).await.unwrap().is_empty());
+    assert!(phone.run_job(TIMEOUT).await.unwrap().is_empty());
     assert_eq!(world.received().await, ["queued"]);
 }
 
@@ -63,12 +63,12 @@ async fn a_full_or_read_only_disk_is_named_and_loses_nothing() {
     queue(&world, &phone, "before").await;
 
     remount(&store, "ro");
-    assert_eq!(obstacle(phone.run_job(PATIENCE).await), Some(Obstacle::NoPermission));
+    assert_eq!(obstacle(phone.run_job(TIMEOUT).await), Some(Obstacle::NoPermission));
     remount(&store, "rw");
     let fill = || std::fs::write(&filler, vec![1; 2 << 20]).unwrap_err();
     let full = Some(Obstacle::DiskFull);
     fill();
-    assert_eq!(obstacle(phone.reply(world.id(), "refused while paused", PATIENCE).await), full);
+    assert_eq!(obstacle(phone.reply(world.id(), "refused while paused", TIMEOUT).await), full);
     std::fs::remove_file(&filler).unwrap();
 
     phone.set_on_screen(true);
@@ -82,7 +82,7 @@ async fn a_full_or_read_only_disk_is_named_and_loses_nothing() {
 
     world.server.resume();
     answered("a post", async || conversation.post("after").await.ok()).await;
-    assert!(conversation.client().send_queued(PATIENCE).await.unwrap().is_empty());
+    assert!(conversation.client().send_queued(TIMEOUT).await.unwrap().is_empty());
     assert_eq!(world.received().await, ["before", "after"]);
     drop(mounted);
 }

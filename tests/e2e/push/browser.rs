@@ -77,7 +77,7 @@ async fn firefox_subscribes_and_decrypts_a_push_of_this_server() {
         rove_tests::skipped("firefox_subscribes_and_decrypts_a_push_of_this_server", "Firefox is not installed");
         return;
     };
-    let (path, subscription) = rove_tests::within_patience("the subscription", push.reports.arrived()).await;
+    let (path, subscription) = rove_tests::within_timeout("the subscription", push.reports.arrived()).await;
     assert_eq!(path, "/subscribed", "{subscription}");
 
     let bob = Person::sign_up(&server, "bob").await;
@@ -90,7 +90,7 @@ async fn firefox_subscribes_and_decrypts_a_push_of_this_server() {
     let mut at_alice = alice.connect(&server).await;
     let id = at_alice.group(1, "", &[bob.account()]).await;
     let seq = at_alice.say(id, "are you there?", &[]).await;
-    let (path, pushed): (String, Value) = rove_tests::within_patience("the push", push.reports.arrived()).await;
+    let (path, pushed): (String, Value) = rove_tests::within_timeout("the push", push.reports.arrived()).await;
     assert_eq!(path, "/pushed");
     assert_eq!(
         (&pushed["content"]["conversation"], &pushed["content"]["seq"]),

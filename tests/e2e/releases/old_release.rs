@@ -16,7 +16,7 @@ use rove_tests::cluster::edit;
 use rove_tests::http3::Metrics;
 use rove_tests::people::sign_up;
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Cluster, Rove, answered, within_patience};
+use rove_tests::{Cluster, Rove, answered, within_timeout};
 use tokio::task::block_in_place;
 
 /// The directory and the default number of partitions.
@@ -89,7 +89,7 @@ async fn an_upgrade_keeps_equal_hashes_and_an_old_client_all_texts() {
     // With a direct conversation that both want, bob needs no invitation to the group.
     alice.open_conversation(alice.create_direct("bob").await.unwrap()).await.unwrap();
     bob.prints("send alice hello");
-    let id = within_patience("a group", alice.create_group("Lunch", &[member])).await.unwrap();
+    let id = within_timeout("a group", alice.create_group("Lunch", &[member])).await.unwrap();
     let group = alice.open_conversation(id).await.unwrap();
 
     let mut texts = Vec::new();

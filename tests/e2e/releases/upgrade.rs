@@ -19,7 +19,7 @@ use rove_tests::people::{credentials, sign_up};
 use rove_tests::raw::Raw;
 use rove_tests::server::{binary, other_release};
 use rove_tests::talk::{say, texts, wait_for_events};
-use rove_tests::{Cluster, Server, until, within_patience};
+use rove_tests::{Cluster, Server, until, within_timeout};
 use serde_json::{Value, json};
 
 use crate::nodes::opening::{CLOSED, is_closed};
@@ -81,7 +81,7 @@ async fn the_apply_version_is_raised_when_all_nodes_are_upgraded() {
     let dir = tempfile::tempdir().unwrap();
     let mut cluster = Cluster::start(dir.path());
     let (alice, bob) = tokio::join!(sign_up(cluster.node(1), "alice"), sign_up(cluster.node(2), "bob"));
-    let id = within_patience("a conversation", alice.create_direct("bob")).await.unwrap();
+    let id = within_timeout("a conversation", alice.create_direct("bob")).await.unwrap();
     let talk = alice.open_conversation(id).await.unwrap();
     say(&talk, "before").await;
     let version = |version: u16| move |status: &Value| status["apply_version"] == version;
@@ -157,7 +157,7 @@ async fn a_single_node_raises_the_apply_version_after_an_upgrade() {
                 return;
             }
         };
-        within_patience("the version", tokio::task::spawn_blocking(poll))
+        within_timeout("the version", tokio::task::spawn_blocking(poll))
     };
     status(OLD).await.unwrap();
     tokio::task::block_in_place(|| {
@@ -173,7 +173,7 @@ async fn a_single_node_raises_the_apply_version_after_an_upgrade() {
 }
 
 async fn is_posted(post: Result<PostHandle, Error>) -> bool {
-    matches!(within_patience("an outcome", post.unwrap().outcome()).await.unwrap(), Outcome::Posted { .. })
+    matches!(within_timeout("an outcome", post.unwrap().outcome()).await.unwrap(), Outcome::Posted { .. })
 }
 
 /// Edits, deletes and reacts in the ways that apply version 10 changes. Returns whether Bob could
@@ -199,7 +199,7 @@ async fn change_messages(alice: &Conversation, bob: &Conversation) -> bool {
 /// Posts a message that Alice edits, and to which Bob reacts.
 async fn begin_talk(cluster: &Cluster) -> (Conversation, Conversation, Seq) {
     let (alice, bob) = tokio::join!(sign_up(cluster.node(1), "alice"), sign_up(cluster.node(2), "bob"));
-    let id = within_patience("a group", alice.create_group("Lunch", &[bob.account()])).await.unwrap();
+    let id = within_timeout("a group", alice.create_group("Lunch", &[bob.account()])).await.unwrap();
     let (alice, bob) = tokio::try_join!(alice.open_conversation(id), bob.open_conversation(id)).unwrap();
     let early = say(&alice, "from before the upgrade").await;
     tokio::join!(wait_for_events(&alice, early), wait_for_events(&bob, early));

@@ -9,7 +9,7 @@ use rove_client::{Client, Conversation};
 use rove_push_fakes::Apns;
 use rove_tests::files::copy;
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Server, sign_up, until, within_patience};
+use rove_tests::{Server, sign_up, until, within_timeout};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
@@ -52,7 +52,7 @@ impl Process {
     }
 
     async fn answer(&mut self) -> String {
-        within_patience("an answer", self.answers.next_line()).await.unwrap().expect("the program has failed")
+        within_timeout("an answer", self.answers.next_line()).await.unwrap().expect("the program has failed")
     }
 
     async fn ask(&mut self, commands: &str) -> String {

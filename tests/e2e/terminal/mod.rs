@@ -17,7 +17,7 @@ use std::ops::RangeInclusive;
 use rove_client::ids::Seq;
 use rove_client::{Client, Conversation, Options, PostOptions, StoreLocation};
 use rove_tests::talk::{say, texts};
-use rove_tests::{Server, people, until, within_patience};
+use rove_tests::{Server, people, until, within_timeout};
 use window::Window;
 
 use crate::messages::chat::profile;
@@ -40,7 +40,7 @@ async fn burst(chat: &Conversation, numbers: RangeInclusive<u32>, thread: Option
         let options = PostOptions { thread, ..PostOptions::default() };
         last = Some(chat.post_with(&format!("<{number}>"), options).await.unwrap());
     }
-    _ = within_patience("the burst", last.unwrap().outcome()).await.unwrap();
+    _ = within_timeout("the burst", last.unwrap().outcome()).await.unwrap();
 }
 
 #[tokio::test]

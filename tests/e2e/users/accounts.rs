@@ -16,7 +16,7 @@ use rove_client::registry::{ErrorCode, Role};
 use rove_client::{Client, ConnectionState, Error, Options, PasswordChange, StoreLocation};
 use rove_tests::people::{PASSWORD, alice_and_bob, sign_up, sign_up_with};
 use rove_tests::talk::say;
-use rove_tests::{Server, within_patience};
+use rove_tests::{Server, within_timeout};
 use serde_json::{Value, json};
 
 const NEW: &str = "another horse battery";
@@ -30,13 +30,13 @@ fn code_of<T>(result: Result<T, Error>) -> Option<ErrorCode> {
 
 async fn log_in(server: &Server, password: &str) -> Result<Client, Error> {
     let options = Options::new(StoreLocation::Memory);
-    within_patience("a log-in", Client::log_in(&server.address(), "alice", password, options)).await
+    within_timeout("a log-in", Client::log_in(&server.address(), "alice", password, options)).await
 }
 
 async fn logged_out(client: &Client, what: &str) {
     let mut state = client.state();
     let closed = state.wait_for(|state| matches!(state, ConnectionState::Closed { .. }));
-    within_patience(what, closed).await.expect("the client is running");
+    within_timeout(what, closed).await.expect("the client is running");
 }
 
 /// Runs `rove-server admin`, which must succeed. Returns its output.
@@ -57,18 +57,18 @@ async fn an_owner_changes_a_password_and_recovers_a_forgotten_one() {
         new_password: NEW.to_owned(),
         log_out_others: true,
     };
-    let wrong = within_patience("a refusal", phone.change_password(change("not my password"))).await;
+    let wrong = within_timeout("a refusal", phone.change_password(change("not my password"))).await;
     assert_eq!(code_of(wrong), Some(ErrorCode::Forbidden));
-    within_patience("the change", phone.change_password(change(PASSWORD))).await.unwrap();
+    within_timeout("the change", phone.change_password(change(PASSWORD))).await.unwrap();
     logged_out(&laptop, "the laptop being logged out").await;
     assert_eq!(code_of(log_in(&server, PASSWORD).await), Some(ErrorCode::Unauthenticated));
 
-    let codes = within_patience("the codes", phone.recovery_codes(NEW)).await.unwrap();
+    let codes = within_timeout("the codes", phone.recovery_codes(NEW)).await.unwrap();
     assert_eq!(codes.len(), 10);
     let reset = |code: &str, password: &'static str| {
         let address = server.address();
         let code = code.to_lowercase();
-        async move { within_patience("a reset", Client::reset_password(&address, &code, password)).await }
+        async move { within_timeout("a reset", Client::reset_password(&address, &code, password)).await }
     };
     assert_eq!(reset(&codes[3], PASSWORD).await.unwrap(), "alice");
     logged_out(&phone, "the phone being logged out").await;
@@ -80,7 +80,7 @@ async fn an_owner_changes_a_password_and_recovers_a_forgotten_one() {
     let code = admin(&server, &["account", "reset-password", "alice"]);
     reset(&code, NEW).await.unwrap();
     let again = log_in(&server, NEW).await.unwrap();
-    within_patience("the session", again.connected()).await.unwrap();
+    within_timeout("the session", again.connected()).await.unwrap();
 
     admin(&server, &["account", "suspend", "alice"]);
     assert_eq!(code_of(log_in(&server, NEW).await), Some(ErrorCode::Revoked));
@@ -95,7 +95,7 @@ async fn an_operator_lists_and_shows_accounts() {
     let dir = tempfile::tempdir().unwrap();
     let server = Server::start(dir.path());
     let alice = sign_up(&server, "alice").await;
-    within_patience("the session", alice.connected()).await.unwrap();
+    within_timeout("the session", alice.connected()).await.unwrap();
     for handle in ["zoe2", "zoe3", "zoe1"] {
         sign_up(&server, handle).await;
     }
@@ -142,7 +142,7 @@ async fn sign_up_can_need_an_invitation_or_be_closed() {
         let address = server.address();
         let options = Options::new(StoreLocation::Memory);
         let options = Options { invitation, ..options };
-        async move { within_patience("an answer", Client::sign_up(&address, handle, PASSWORD, options)).await }
+        async move { within_timeout("an answer", Client::sign_up(&address, handle, PASSWORD, options)).await }
     };
     let invitations: Vec<String> = admin(&server, &["invite", "2"]).lines().map(str::to_owned).collect();
     assert_eq!(invitations.len(), 2);
@@ -185,7 +185,7 @@ async fn rove_7_11_1_an_export_has_everything_that_an_account_may_see() {
     let mut next = None;
     let mut pages = 0;
     loop {
-        let page = within_patience("a page", alice.export(next.as_deref())).await.unwrap();
+        let page = within_timeout("a page", alice.export(next.as_deref())).await.unwrap();
         lines.extend(page.lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()));
         pages += 1;
         next = page.next;
@@ -210,7 +210,7 @@ async fn rove_7_11_1_an_export_has_everything_that_an_account_may_see() {
     assert_eq!(lunch.last().unwrap()["seq"], after.0 - 1, "up to the event that removed her");
     assert!(lunch.iter().any(|event| event["seq"] == seen.0 && event["text"] == "noon?"));
     assert!(!lines.iter().any(|line| line["conversation"] == secret.to_string()));
-    let wrong = within_patience("a refusal", alice.export(Some("nowhere"))).await;
+    let wrong = within_timeout("a refusal", alice.export(Some("nowhere"))).await;
     assert_eq!(code_of(wrong), Some(ErrorCode::InvalidArgument));
 }
 

@@ -17,7 +17,7 @@ use rove_protocol::registry::{ErrorCode, Method, ReportReason, Role};
 use rove_tests::people::{PASSWORD, open, sign_up, sign_up_with};
 use rove_tests::person::{Person, Session};
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Rove, Server, answered, until, within_patience};
+use rove_tests::{Rove, Server, answered, until, within_timeout};
 use serde_json::Value;
 
 /// Asks for a direct conversation.
@@ -129,7 +129,7 @@ async fn all_devices_agree_on_a_request_and_on_a_block() {
     for _ in 0..10 {
         say(&theirs, "before").await;
     }
-    let outcome = within_patience("a refusal", theirs.post("more").await.unwrap().outcome()).await.unwrap();
+    let outcome = within_timeout("a refusal", theirs.post("more").await.unwrap().outcome()).await.unwrap();
     assert_eq!(outcome, Outcome::Refused(ErrorCode::Forbidden));
     assert!(theirs.explain_refusal(ErrorCode::Forbidden).contains("10 messages"));
     standing_becomes(&phone, id, Standing::Request(by)).await;
@@ -201,7 +201,7 @@ async fn rove_6_11_15_invitations_of_a_blocked_account_stay_hidden_after_the_blo
     let has_only_welcome = async || {
         let options = Options::new(StoreLocation::Memory);
         let laptop = Client::log_in(&server.address(), "alice", PASSWORD, options).await.unwrap();
-        within_patience("the list", laptop.synced()).await.unwrap();
+        within_timeout("the list", laptop.synced()).await.unwrap();
         assert_eq!(titles(&laptop), ["Welcome"]);
         until("the phone's list", async || titles(&phone) == ["Welcome"]).await;
     };

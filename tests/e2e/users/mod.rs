@@ -1,4 +1,4 @@
-//! Accounts, log-ins, profiles, and who may reach whom.
+//! Accounts, logins, profiles, and who may reach whom.
 
 mod access;
 mod accounts;

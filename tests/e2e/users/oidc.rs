@@ -1,4 +1,4 @@
-//! Log-in with the ID tokens of an OpenID provider.
+//! Login with the ID tokens of an OpenID provider.
 
 #![allow(clippy::unwrap_used, clippy::large_futures, reason = "a test fails if something that it needs is missing")]
 

@@ -7,7 +7,7 @@ use rove_client::registry::NotifyLevel;
 use rove_client::{Client, ConversationSummary, Filter, Options, StoreLocation};
 use rove_tests::people::{self, alice_and_bob};
 use rove_tests::talk::{say, wait_for_events};
-use rove_tests::{Server, within_patience};
+use rove_tests::{Server, within_timeout};
 
 fn summary(client: &Client) -> ConversationSummary {
     client.conversation_list().remove(0)
@@ -25,23 +25,23 @@ async fn a_device_that_was_offline_learns_what_another_one_has_read_and_muted() 
     let store = StoreLocation::File(dir.path().join("phone.db"));
     let phone =
         Client::log_in(&server.address(), "alice", people::PASSWORD, Options::new(store.clone())).await.unwrap();
-    within_patience("the list", phone.synced()).await.unwrap();
+    within_timeout("the list", phone.synced()).await.unwrap();
     assert_eq!((summary(&phone).unread, summary(&phone).notify.level), (3, NotifyLevel::Default));
     phone.close().await;
 
     let at_alice = alice.open_conversation(id).await.unwrap();
     wait_for_events(&at_alice, Seq(4)).await;
     at_alice.mark_read(Seq(3)).await.unwrap();
-    within_patience("the mark", at_alice.read_acknowledged()).await.unwrap();
+    within_timeout("the mark", at_alice.read_acknowledged()).await.unwrap();
     alice.set_notify(id, NotifyLevel::Muted, None).await.unwrap();
     let mut conversations = alice.conversations(Filter::All);
     while summary(&alice).notify.unsent {
-        within_patience("the preference", conversations.next()).await.unwrap();
+        within_timeout("the preference", conversations.next()).await.unwrap();
     }
 
     // No message was posted in between.
     let phone = people::open(store).await;
-    within_patience("the list", phone.synced()).await.unwrap();
+    within_timeout("the list", phone.synced()).await.unwrap();
     assert_eq!((summary(&phone).unread, summary(&phone).notify.level), (1, NotifyLevel::Muted));
     phone.close().await;
 }
@@ -62,7 +62,7 @@ async fn a_handle_in_a_message_mentions_its_account_and_no_other() {
         let summary = loop {
             match found() {
                 Some(summary) if summary.unread == 1 => break summary,
-                _ => drop(within_patience("the message", conversations.next()).await.unwrap()),
+                _ => drop(within_timeout("the message", conversations.next()).await.unwrap()),
             }
         };
         assert_eq!(summary.mentions, mentions);
@@ -87,11 +87,11 @@ async fn a_new_device_shows_the_same_numbers_as_one_with_all_events() {
     at_bob.delete(Seq(8)).await.unwrap();
     wait_for_events(&at_alice, Seq(12)).await;
     at_alice.mark_read(Seq(3)).await.unwrap();
-    within_patience("the mark", at_alice.read_acknowledged()).await.unwrap();
+    within_timeout("the mark", at_alice.read_acknowledged()).await.unwrap();
 
     let options = Options::new(StoreLocation::Memory);
     let phone = Client::log_in(&server.address(), "alice", people::PASSWORD, options).await.unwrap();
-    within_patience("the list", phone.synced()).await.unwrap();
+    within_timeout("the list", phone.synced()).await.unwrap();
     assert_eq!((summary(&phone).unread, summary(&phone).mentions), (2, 2));
     assert_eq!(summary(&alice).unread, 2);
 }

@@ -6,13 +6,13 @@ use rove_client::Conversation;
 use rove_client::ids::{AccountId, Seq};
 use rove_tests::people::{PASSWORD, sign_up};
 use rove_tests::talk::say;
-use rove_tests::{Cluster, Rove, Server, within_patience};
+use rove_tests::{Cluster, Rove, Server, within_timeout};
 
 /// Waits until a device of the account has stored a message that it has not read.
 async fn wait_for_delivery(conversation: &Conversation, account: AccountId, seq: Seq) {
     let mut feed = conversation.people();
     let mut people = Vec::<rove_client::Person>::new();
-    within_patience("the delivery", async {
+    within_timeout("the delivery", async {
         while !people.iter().any(|one| one.account == account && one.delivered >= seq && one.read < seq) {
             feed.next().await.unwrap().into_iter().for_each(|change| change.apply(&mut people));
         }
@@ -42,7 +42,7 @@ async fn a_delivery_crosses_nodes_without_an_open_conversation() {
     // A device at the third node, which did not have the conversation open.
     let options = rove_client::Options::new(rove_client::StoreLocation::Memory);
     let laptop = rove_client::Client::log_in(&cluster.address(3), "alice", PASSWORD, options).await.unwrap();
-    within_patience("the list", laptop.synced()).await.unwrap();
+    within_timeout("the list", laptop.synced()).await.unwrap();
     wait_for_delivery(&laptop.open_conversation(id).await.unwrap(), bob.account(), last).await;
 }
 

@@ -5,14 +5,14 @@
 use rove_client::Client;
 use rove_client::ids::AccountId;
 use rove_tests::people::sign_up;
-use rove_tests::{Cluster, Rove, within_patience};
+use rove_tests::{Cluster, Rove, within_timeout};
 
 async fn wait_for_status(watcher: &Client, account: AccountId, text: Option<&str>) {
     let mut presence = watcher.presence().unwrap();
     let shown = presence.wait_for(|all| {
         all.get(&account).and_then(|info| info.profile_status.as_ref()).map(|status| status.text.as_str()) == text
     });
-    within_patience("the status", shown).await.unwrap();
+    within_timeout("the status", shown).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -11,7 +11,7 @@ use rove_client::{BrowseOptions, Client, Error, Options, SignUpLinkOptions, Stor
 use rove_tests::people::{PASSWORD, sign_up};
 use rove_tests::server::binary;
 use rove_tests::talk::say;
-use rove_tests::{Cluster, Rove, Server, until, within_patience};
+use rove_tests::{Cluster, Rove, Server, until, within_timeout};
 use serde_json::Value;
 
 /// Returns the running server, and the link for its first admin.
@@ -64,7 +64,7 @@ async fn rove_16_5_1_one_link_gives_a_newcomer_colleagues_and_groups() {
     let mut colleagues = Vec::new();
     for number in 0..11 {
         let colleague = invited(&server, &format!("user{number}"), &link).await.unwrap();
-        within_patience("the list", colleague.synced()).await.unwrap();
+        within_timeout("the list", colleague.synced()).await.unwrap();
         assert!(has_group(&colleague, general));
         colleagues.push(colleague);
     }
@@ -94,7 +94,7 @@ async fn rove_16_5_1_one_link_gives_a_newcomer_colleagues_and_groups() {
     bob.change_members(general, &[(bob.account(), rove_client::registry::Role::None)]).await.unwrap();
     let laptop =
         Client::log_in(&server.address(), "user0", PASSWORD, Options::new(StoreLocation::Memory)).await.unwrap();
-    within_patience("the list", laptop.synced()).await.unwrap();
+    within_timeout("the list", laptop.synced()).await.unwrap();
     assert!(!has_group(&laptop, general));
 }
 

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use futures::FutureExt as _;
 use futures::future::join_all;
 use rove_client::registry::ErrorCode;
-use rove_tests::{PATIENCE, within_patience};
+use rove_tests::{TIMEOUT, within_timeout};
 
 use super::devices::{Kind, Person, link};
 use super::expected::{Bounds, Outlet, Place};
@@ -56,7 +56,7 @@ pub(super) async fn play(server: &Path, steps: &[Step]) -> Result<(), Failure> {
 
 async fn play_in(world: &mut World, steps: &[Step]) -> Result<(), Vec<Fault>> {
     for &step in steps {
-        let answer = within_patience(&format!("{step:?}"), world.take(step)).await;
+        let answer = within_timeout(&format!("{step:?}"), world.take(step)).await;
         match (world.expected.model.allows(step), answer) {
             (Some(true), Err(code)) => return Err(vec![Fault::Refused(step, code)]),
             (Some(false), Ok(())) => return Err(vec![Fault::Accepted(step)]),
@@ -106,7 +106,7 @@ fn places(world: &World, outlets: &[Outlet], kinds: &[Kind]) -> Vec<Place> {
 async fn compare(world: &mut World, places: &[Place]) -> Result<(), Vec<Fault>> {
     for &(_, who, kind) in places.iter().filter(|(outlet, ..)| *outlet == Outlet::Store) {
         world.informed(who, kind).await;
-        within_patience("the new messages", world.person(who).device(kind).client.decrypted()).await.unwrap();
+        within_timeout("the new messages", world.person(who).device(kind).client.decrypted()).await.unwrap();
     }
     let is_final = |fault: &Fault| matches!(fault, Fault::More(_, _, Some(Why::Absent | Why::MessageHidden)));
     let mut all = Vec::new();
@@ -117,7 +117,7 @@ async fn compare(world: &mut World, places: &[Place]) -> Result<(), Vec<Fault>> 
         }
         loop {
             let faults = differences(world, place).await;
-            if faults.is_empty() || faults.iter().any(is_final) || since.elapsed() > PATIENCE {
+            if faults.is_empty() || faults.iter().any(is_final) || since.elapsed() > TIMEOUT {
                 break all.extend(faults);
             }
             // Files and other processes send no notification.
@@ -129,7 +129,7 @@ async fn compare(world: &mut World, places: &[Place]) -> Result<(), Vec<Fault>> 
 
 async fn differences(world: &mut World, place: Place) -> Vec<Fault> {
     let (outlet, who, kind) = place;
-    let found = match within_patience(&format!("reading {place:?}"), outlets::read(world, outlet, who, kind)).await {
+    let found = match within_timeout(&format!("reading {place:?}"), outlets::read(world, outlet, who, kind)).await {
         Ok(found) => found,
         Err(error) => return vec![Fault::Unreadable(place, error.to_string())],
     };

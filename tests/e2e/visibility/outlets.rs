@@ -3,7 +3,7 @@
 use std::collections::btree_map::Entry;
 
 use rove_client::{Client, Conversation, Error, SearchQuery, Wanted, read_notification};
-use rove_tests::PATIENCE;
+use rove_tests::TIMEOUT;
 use serde_json::{Value, json};
 
 use super::devices::{ALL, Kind, Screen, handle, timeline};
@@ -38,7 +38,7 @@ pub(super) async fn read(world: &mut World, outlet: Outlet, who: Who, kind: Kind
             let dir = tempfile::tempdir().unwrap();
             for id in world.ids.values() {
                 let push = json!({ "content": { "conversation": id.to_string(), "seq": 1, "push": "" } }).to_string();
-                texts.extend(in_value(&read_notification(access, push.as_bytes(), dir.path(), PATIENCE).await?));
+                texts.extend(in_value(&read_notification(access, push.as_bytes(), dir.path(), TIMEOUT).await?));
             }
         }
         Outlet::Reports => {

@@ -13,7 +13,7 @@ use rove_quic::websocket::{SUBPROTOCOL, UpgradeError};
 use rove_tests::http3::{self, metric};
 use rove_tests::network::Network;
 use rove_tests::raw::{Raw, RawStream, text_post};
-use rove_tests::{Server, carriers, people, skipped, until, within_patience};
+use rove_tests::{Server, carriers, people, skipped, until, within_timeout};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::client::TlsStream;
@@ -70,14 +70,14 @@ async fn rove_9_1_1_each_carrier_has_posts_datagrams_and_codes() {
 
         let mut unknown = raw.stream(StreamType(0x77), b"").await;
         let reset = ReadError::Transport(TransportError::Reset(ErrorCode::UnknownStreamType));
-        assert_eq!(within_patience("the reset", unknown.frames.next()).await, Err(reset));
-        let stopped = within_patience("the stop", unknown.send.stopped()).await;
+        assert_eq!(within_timeout("the reset", unknown.frames.next()).await, Err(reset));
+        let stopped = within_timeout("the stop", unknown.send.stopped()).await;
         assert_eq!(stopped, TransportError::Stopped(ErrorCode::UnknownStreamType));
 
         let newer = Raw::over(&server, carrier).await;
         let _control = newer.hello(&alice).await;
         assert_eq!(raw.close_code().await, ErrorCode::Replaced);
-        let ended = within_patience("the end of the control stream", control.frames.next()).await;
+        let ended = within_timeout("the end of the control stream", control.frames.next()).await;
         assert!(matches!(ended, Err(ReadError::Transport(TransportError::Closed { .. }))), "{ended:?}");
 
         newer.connection.close(ErrorCode::Busy, "the client's code");
@@ -93,7 +93,7 @@ async fn rove_9_1_2_each_carrier_has_the_deadline_and_limit_of_hello() {
     join_all(Carrier::ALL.map(async |carrier| {
         let large = Raw::over(&server, carrier).await;
         let mut control = large.stream(StreamType::Control, &[0xff, 0xff, 0x0f]).await;
-        assert!(within_patience("the close", control.frames.next()).await.is_err(), "no end before the code");
+        assert!(within_timeout("the close", control.frames.next()).await.is_err(), "no end before the code");
         assert_eq!(large.close_code().await, ErrorCode::FrameTooLarge);
         assert_eq!(Raw::over(&server, carrier).await.close_code().await, ErrorCode::Timeout);
     }))
@@ -123,7 +123,7 @@ async fn rove_9_2_1_requests_work_before_a_session_at_its_path_only() {
     assert_eq!(http3::get(&server, rove_quic::SESSION_PATH).await.0, 400);
     let (raw, _control) = session(&server, Carrier::WebTransport, "alice").await;
     let opened = join_all((0..=limits::CONVERSATION_STREAMS + limits::FETCH_STREAMS).map(|_| raw.connection.open()));
-    assert!(within_patience("all other streams of a session", opened).await.iter().all(Result::is_ok));
+    assert!(within_timeout("all other streams of a session", opened).await.iter().all(Result::is_ok));
 }
 
 #[tokio::test]
@@ -136,10 +136,10 @@ async fn rove_9_2_3_a_stalled_or_foreign_prefix_affects_only_its_stream() {
     stalled.write_all(&[0x40]).await.unwrap();
     let (mut foreign, _recv) = quic.open_bi().await.unwrap();
     foreign.write_all(&[0x40, 0x41, 8]).await.unwrap();
-    assert_eq!(within_patience("the rejection", foreign.stopped()).await.unwrap(), Some(0x10b_u32.into()));
+    assert_eq!(within_timeout("the rejection", foreign.stopped()).await.unwrap(), Some(0x10b_u32.into()));
     // The rest of the prefix, and an unknown type of stream.
     stalled.write_all(&[0x41, 4, 0x77]).await.unwrap();
-    let code = within_patience("the reset", answer.received_reset()).await.unwrap().unwrap();
+    let code = within_timeout("the reset", answer.received_reset()).await.unwrap().unwrap();
     assert_eq!(code.into_inner(), 0x52e4_a40f_a8db + u64::from(ErrorCode::UnknownStreamType.0));
 
     let first = Raw::over(&server, Carrier::WebTransport).await;
@@ -159,7 +159,7 @@ async fn upgrade(server: &Server, protocols: &str) -> (TlsStream<TcpStream>, Str
     stream.write_all(request.as_bytes()).await.unwrap();
     let mut head = String::new();
     while !head.ends_with("\r\n\r\n") {
-        head.push(within_patience("the response", stream.read_u8()).await.unwrap().into());
+        head.push(within_timeout("the response", stream.read_u8()).await.unwrap().into());
     }
     (stream, head)
 }
@@ -183,7 +183,7 @@ async fn rove_9_3_3_a_large_message_is_refused_from_its_length_alone() {
     // The head of a masked binary message of 16,383 bytes.
     stream.write_all(&[0x82, 0xfe, 0x3f, 0xff, 0, 0, 0, 0]).await.unwrap();
     let mut answer = Vec::new();
-    let _ = within_patience("the end", stream.read_to_end(&mut answer)).await;
+    let _ = within_timeout("the end", stream.read_to_end(&mut answer)).await;
     assert!(String::from_utf8_lossy(&answer).contains("a record is too large"), "{answer:?}");
 }
 

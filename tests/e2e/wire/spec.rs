@@ -13,7 +13,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use rove_client::{Client, StoreLocation};
 use rove_tests::people::{self, PASSWORD};
-use rove_tests::{Server, http3, within_patience};
+use rove_tests::{Server, http3, within_timeout};
 use serde_json::{Value, json};
 
 fn files(dir: &Path) -> Vec<(String, Vec<u8>)> {
@@ -116,7 +116,7 @@ async fn rove_7_4_3_concurrent_calls_exchange_a_refresh_token_once() {
             let client = client.clone();
             calls.spawn(async move { client.devices().await.map(|devices| devices.len()) });
         }
-        while let Some(listed) = within_patience("the list of devices", calls.join_next()).await {
+        while let Some(listed) = within_timeout("the list of devices", calls.join_next()).await {
             assert_eq!(listed.expect("no panic").expect("the token was exchanged"), 1);
         }
         let refreshed = "rove_http_requests_total{route=\"/v1/refresh\",status=\"200\"}";

@@ -103,7 +103,7 @@ kinds! {
     /// A further user loads older pages, jumps, scrolls, reacts, edits and blocks. Side groups also
     /// get long messages, edits and reactions. Counted when the user sees a fetched page.
     Browsing = "browsing",
-    /// The groups belong to a back end, whose check goes on and off. It fails, or answers at
+    /// The groups belong to a backend, whose check goes on and off. It fails, or answers at
     /// random, also for the repeats of one post. Counted when it refuses a post.
     Check = "check",
     /// The cluster has up to six nodes and four partitions, and spreads its history. Each of the

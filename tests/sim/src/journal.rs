@@ -319,7 +319,7 @@ pub enum Record {
         number: u64,
         is_on: bool,
     },
-    /// The back end has allowed a post, perhaps only one of its repeats.
+    /// The backend has allowed a post, perhaps only one of its repeats.
     Allowed {
         conversation: ConversationId,
         digest: u64,

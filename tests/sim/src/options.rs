@@ -22,7 +22,7 @@ pub const FOUNDERS: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 /// The account of the user who browses.
 pub const READER: AccountId = AccountId(98);
 
-/// The account of the back end that checks posts.
+/// The account of the backend that checks posts.
 pub const BACKEND: AccountId = AccountId(97);
 
 /// Only the multiples of this seed choose [`Fault::Check`]. Its groups need the newest apply
@@ -224,7 +224,7 @@ impl Plan {
         }
         let first = rng.below(3);
         let apart = rng.between(1, 4);
-        // Each node has its own fixed time-out, so that elections end. Some are so close that two
+        // Each node has its own fixed timeout, so that elections end. Some are so close that two
         // nodes stand for election at once.
         let ticks = |node: u64| usize::try_from(10 + apart * ((node + first) % 3)).unwrap_or(10);
         let longest = usize::try_from(10 + apart * 3).unwrap_or(10);

@@ -12,7 +12,7 @@ use super::DemoError;
 
 /// Time limit for an acknowledgement and for a delivery. They take milliseconds on loopback, and
 /// much longer on a loaded machine.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The conversation. `None` is the change of network.
 const SCRIPT: &[Option<(Who, &str)>] = &[
@@ -118,7 +118,7 @@ pub(super) async fn say(from: &Person<'_>, to: &Person<'_>, text: &str) -> Resul
 pub(super) async fn acknowledged(
     outcome: impl Future<Output = Result<Outcome, rove_client::Error>>,
 ) -> Result<Seq, DemoError> {
-    match tokio::time::timeout(PATIENCE, outcome).await {
+    match tokio::time::timeout(TIMEOUT, outcome).await {
         Ok(Ok(Outcome::Posted { seq, .. })) => Ok(seq),
         Ok(Ok(Outcome::Refused(code))) => Err(DemoError::Server(format!("the server rejected a message: {code}"))),
         Ok(Err(error)) => Err(error.into()),
@@ -136,7 +136,7 @@ async fn wait_for_event(conversation: &Conversation, seq: Seq) -> Result<(), Dem
             }
         }
     };
-    tokio::time::timeout(PATIENCE, arrived)
+    tokio::time::timeout(TIMEOUT, arrived)
         .await
         .map_err(|_| DemoError::Server(format!("message {seq} did not arrive in time")))
 }

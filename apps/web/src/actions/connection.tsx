@@ -4,7 +4,7 @@ import { advise } from "../state/errors.ts";
 import { client, connection } from "../state/session.ts";
 
 /** 2 s: most interruptions are over before that, and need no notice. */
-const PATIENCE_MS = 2_000;
+const TIMEOUT_MS = 2_000;
 
 export function ConnectionBanner() {
   const { status, outage } = connection.value;
@@ -12,7 +12,7 @@ export function ConnectionBanner() {
   const [isLong, setLong] = useState(false);
   useEffect(() => {
     setLong(false);
-    const timer = isConnected ? undefined : setTimeout(() => setLong(true), PATIENCE_MS);
+    const timer = isConnected ? undefined : setTimeout(() => setLong(true), TIMEOUT_MS);
     return () => clearTimeout(timer);
   }, [isConnected]);
 

@@ -11,7 +11,7 @@ import { Field, PasswordField } from "../ui/form.tsx";
 import { LogIn, VERBATIM, deviceName, enter, replaceKept } from "./entry.tsx";
 import { EXPIRED, type Identity, start } from "./flow.ts";
 
-/** The errors of a log-in with an ID token. */
+/** The errors of a login with an ID token. */
 export const ERRORS = {
   unauthenticated: EXPIRED,
   revoked: t("This account is suspended."),

@@ -30,7 +30,7 @@ export function nameOf(id: string, self = isEnglish() ? t("you") : ""): string {
   return id === client.account && self ? self : accountOf(id).name || t("Somebody");
 }
 
-/** Returns whether the handle is a random one, as users of a back end have. It tells nothing. */
+/** Returns whether the handle is a random one, as users of a backend have. It tells nothing. */
 export function goesByName({ name, handle }: Account): boolean {
   return name !== handle && /^u[\da-f]{16}$/.test(handle);
 }

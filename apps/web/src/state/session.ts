@@ -1,4 +1,4 @@
-// The client of this tab, from the log-in to the log-out.
+// The client of this tab, from the login to the log-out.
 
 import { signal } from "@preact/signals";
 import {

@@ -3,14 +3,14 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import type { TestContext } from "node:test";
-import { PATIENCE_MS, reservePort, temporaryDirectory, until } from "../../../../client-lib/web/test/support/index.ts";
+import { TIMEOUT_MS, reservePort, temporaryDirectory, until } from "../../../../client-lib/web/test/support/index.ts";
 
 /** WebDriver's code of the key. */
 export const ENTER = "\ue007";
 
 async function request<T>(url: string, body?: object): Promise<T> {
   const method = body ? "POST" : "GET";
-  const response = await fetch(url, { method, body: JSON.stringify(body), signal: AbortSignal.timeout(PATIENCE_MS) });
+  const response = await fetch(url, { method, body: JSON.stringify(body), signal: AbortSignal.timeout(TIMEOUT_MS) });
   const { value } = await response.json();
   if (!response.ok) throw new Error(`${url}: ${value.error} ${value.message}`);
   return value;

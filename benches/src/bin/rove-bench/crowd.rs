@@ -18,7 +18,7 @@ pub(crate) const DEVICES_PER_SOCKET: usize = 64;
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Time limit for the next task to arrive. It is longer than that of a single wait of an app, whose
 /// error says more.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 pub(crate) struct Crowd<T> {
     pub(crate) tasks: JoinSet<Result<T, LoadError>>,
@@ -59,7 +59,7 @@ impl<T: Send + 'static> Crowd<T> {
             let now = self.shared.arrived.load(Ordering::Relaxed);
             if now > arrived {
                 (arrived, since) = (now, Instant::now());
-            } else if since.elapsed() > PATIENCE {
+            } else if since.elapsed() > TIMEOUT {
                 return Err(LoadError::App(format!("{what}: only {arrived} of {all}")));
             }
             progress.at(arrived, all);

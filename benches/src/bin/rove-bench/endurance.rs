@@ -4,7 +4,7 @@
 //!
 //! 1. The app connects from a new address, and catches up with one of the two conversations.
 //! 2. The person types, posts and reads there for a random time.
-//! 3. The app says goodbye, or it vanishes and leaves the session to the server's time-out.
+//! 3. The app says goodbye, or it vanishes and leaves the session to the server's timeout.
 //!
 //! At the end, every app reads the rest of both conversations.
 
@@ -53,7 +53,7 @@ pub(crate) struct Args {
 const MEMBERS: usize = 10;
 /// The most rows of the report. It is a multiple of three, for the thirds.
 const ROWS: u32 = 30;
-/// The mean length of a visit and of an absence. It is the server's time-out, so that some vanished
+/// The mean length of a visit and of an absence. It is the server's timeout, so that some vanished
 /// apps return before their session has ended, and some after. A short run has shorter visits.
 const VISIT: Duration = Duration::from_secs(60);
 /// The share of the visits that end without a goodbye.

@@ -36,7 +36,7 @@ pub(crate) struct Args {
 /// The pause after a post is in all lists. The acknowledgements of its packets arrive meanwhile.
 const PAUSE: Duration = Duration::from_millis(300);
 /// Time limit for a post to reach the next list.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// One of this many members is in the sample. 200 devices need some 10 ms of CPU for a post.
 const SAMPLE_EVERY: usize = 50;
 
@@ -134,7 +134,7 @@ async fn collect(arrivals: &mut mpsc::Receiver<Arrival>, lists: usize) -> Result
     let mut times = Vec::with_capacity(lists);
     while times.len() < lists {
         let left = lists - times.len();
-        if tokio::time::timeout(PATIENCE, arrivals.recv_many(&mut times, left)).await.unwrap_or(0) == 0 {
+        if tokio::time::timeout(TIMEOUT, arrivals.recv_many(&mut times, left)).await.unwrap_or(0) == 0 {
             return Err(LoadError::App(format!("a post is missing in {left} of {lists} lists")));
         }
     }

@@ -32,7 +32,7 @@ const BEFORE: u32 = 20;
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Limit of these measurements. After it the last value is used.
 const POLLS: usize = 40;
-/// Interval of heartbeats while sessions are still opened. The server's idle time-out is several
+/// Interval of heartbeats while sessions are still opened. The server's idle timeout is several
 /// times longer.
 const HEARTBEAT: Duration = Duration::from_secs(15);
 

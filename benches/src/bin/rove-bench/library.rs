@@ -11,7 +11,7 @@ use crate::run;
 
 pub(crate) const PASSWORD: &str = "correct horse battery";
 /// Time limit for one step. The longest one takes seconds.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) fn address(node: &Server) -> ServerAddress {
     let host = node.quic().ip().to_string();
@@ -24,7 +24,7 @@ pub(crate) fn app(error: impl std::fmt::Display) -> LoadError {
 }
 
 pub(crate) async fn in_time<T>(work: impl Future<Output = Result<T, rove_client::Error>>) -> Result<T, LoadError> {
-    tokio::time::timeout(PATIENCE, work).await.map_err(|_| app("a step has not ended in time"))?.map_err(app)
+    tokio::time::timeout(TIMEOUT, work).await.map_err(|_| app("a step has not ended in time"))?.map_err(app)
 }
 
 pub(crate) async fn say(conversation: &Conversation, number: u64) -> Result<Seq, LoadError> {

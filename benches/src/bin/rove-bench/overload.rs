@@ -60,7 +60,7 @@ const KEEPS_UP: f64 = 0.8;
 /// A p99 within this factor of that before the overload is normal. Single seconds differ so much.
 const NORMAL: f64 = 2.0;
 /// Time limit for the recovery, and for working off the posts of the search.
-const PATIENCE_SECONDS: usize = 60;
+const TIMEOUT_SECONDS: usize = 60;
 /// The interval at which due posts are handed to their writers: the step of tokio's timers.
 const TICK: Duration = Duration::from_millis(1);
 const ELECTIONS: &str = "rove_partition_elections_total";
@@ -109,7 +109,7 @@ async fn measure(service: &Service, accounts: Vec<Credentials>, args: &Args) -> 
     let overload = load.offer("overload", 2.0 * peak, args.seconds).await?;
     let mut after = Vec::new();
     let mut recovered = None;
-    while recovered.is_none() && after.len() < PATIENCE_SECONDS {
+    while recovered.is_none() && after.len() < TIMEOUT_SECONDS {
         after.push(load.second("after", peak / 2.0).await?);
         recovered = calm_from(&after.iter().map(|second| second.is_normal(&normal)).collect::<Vec<_>>());
     }
@@ -121,7 +121,7 @@ async fn measure(service: &Service, accounts: Vec<Credentials>, args: &Args) -> 
     let most_mb = |seconds: &[Second]| seconds.iter().map(Second::resident_mb).fold(0.0, f64::max);
     let acknowledged = per_second(&overload, Second::acknowledged);
     let backlog = overload.last().map_or(0, |second| second.backlog);
-    let recovery = recovered.map_or(format!("over {PATIENCE_SECONDS}"), |seconds| seconds.to_string());
+    let recovery = recovered.map_or(format!("over {TIMEOUT_SECONDS}"), |seconds| seconds.to_string());
     let mut table = format!("\n{HEAD}\n{}|\n", "|---".repeat(HEAD.matches('|').count() - 1));
     for second in all() {
         // Writing to a `String` does not fail.
@@ -200,12 +200,12 @@ impl Load {
         if peak < 1.0 {
             return Err(LoadError::Nothing("no post was acknowledged in time"));
         }
-        for _ in 0..PATIENCE_SECONDS {
+        for _ in 0..TIMEOUT_SECONDS {
             if self.second("pause", 0.0).await?.backlog == 0 {
                 return Ok(peak);
             }
         }
-        Err(LoadError::Server(format!("{} posts have no answer after {PATIENCE_SECONDS} s", self.backlog)))
+        Err(LoadError::Server(format!("{} posts have no answer after {TIMEOUT_SECONDS} s", self.backlog)))
     }
 
     async fn steady(&mut self, phase: &'static str, rate: f64) -> Result<Vec<Second>, LoadError> {

@@ -14,7 +14,7 @@ use rove_protocol::limits;
 use tokio::task::{JoinError, JoinSet};
 
 /// Time limit for answers after the last piece of work. Usually everything is answered long before.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// The rate of a schedule whose work is due at once.
 pub(crate) const AT_ONCE: f64 = 1e9;
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -162,10 +162,10 @@ pub(crate) async fn at_rest(service: &Service) -> Result<(), LoadError> {
     loop {
         let meter = service.meter()?;
         tokio::time::sleep(REST).await;
-        if meter.stop().map_err(io("measuring the servers"))?.cpu <= REST / 10 || started.elapsed() > PATIENCE {
+        if meter.stop().map_err(io("measuring the servers"))?.cpu <= REST / 10 || started.elapsed() > TIMEOUT {
             return Ok(());
         }
-        progress.at(format_args!("{} s", started.elapsed().as_secs()), format_args!("{} s", PATIENCE.as_secs()));
+        progress.at(format_args!("{} s", started.elapsed().as_secs()), format_args!("{} s", TIMEOUT.as_secs()));
     }
 }
 
@@ -198,7 +198,7 @@ pub(crate) async fn wait_for_all<T: 'static>(
     tasks: &mut JoinSet<Result<T, LoadError>>,
     done: &mut Vec<T>,
 ) -> Result<(), LoadError> {
-    let all_ended = tokio::time::timeout(PATIENCE, async {
+    let all_ended = tokio::time::timeout(TIMEOUT, async {
         while let Some(ended) = tasks.join_next().await {
             done.push(joined(ended)?);
         }

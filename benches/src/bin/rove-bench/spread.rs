@@ -26,7 +26,7 @@ const PAGES: usize = 20;
 /// Longer than the age of a node's report.
 const POLL_INTERVAL: Duration = Duration::from_millis(1_200);
 /// Time limit for all nodes to flush and to catch up.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 #[derive(Debug, Clone, clap::Args)]
 #[command(after_help = "Examples:
@@ -172,7 +172,7 @@ async fn rows(setup: &Setup, service: &Service) -> Result<Vec<(u64, u64)>, LoadE
         {
             break;
         }
-        if started.elapsed() > PATIENCE {
+        if started.elapsed() > TIMEOUT {
             return Err(LoadError::Server(format!("the nodes do not come to rest: {now}")));
         }
         last = now;

@@ -37,7 +37,7 @@ use network::Network;
 use store::Store;
 
 /// Time limit of [`until`]. It is far longer than any measured time, also in a debug build.
-const PATIENCE: Duration = Duration::from_secs(90);
+const TIMEOUT: Duration = Duration::from_secs(90);
 const LIST: FeedId = FeedId(0);
 /// Rows of the conversation list: a few screens.
 const LIST_ROWS: usize = 50;
@@ -304,8 +304,8 @@ pub async fn until(
         }
         Ok(())
     };
-    let late = |_| Err(LoadError::App(format!("waited {} s for {what}", PATIENCE.as_secs())));
-    tokio::time::timeout(PATIENCE, steps).await.unwrap_or_else(late)
+    let late = |_| Err(LoadError::App(format!("waited {} s for {what}", TIMEOUT.as_secs())));
+    tokio::time::timeout(TIMEOUT, steps).await.unwrap_or_else(late)
 }
 
 /// Runs apps until `work` is done. Fails like [`App::step`].

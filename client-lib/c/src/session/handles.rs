@@ -1,4 +1,4 @@
-//! The feeds, conversations, wishes and copies of files that a client keeps open.
+//! The feeds, conversations, demands and copies of files that a client keeps open.
 //!
 //! The program numbers its handles itself, so it can release one whose first call still runs.
 
@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::files::FileCopy;
 use super::{Session, until};
-use crate::device::{Wish, Wished};
+use crate::device::{Demand, DemandGuard};
 use crate::failure::{Failure, Result};
 use crate::feeds::{
     Changes, Feed, conversations, encryption, list, messages, presence, signals, state, summary, timeline,
@@ -31,7 +31,7 @@ const MAX_HANDLES: usize = 1_024;
 type Opening<'a> = LocalFuture<'a, Result<Feed>>;
 
 pub(super) enum Kind {
-    Wish { _wished: Wished },
+    Demand { _guard: DemandGuard },
     Conversation(OnceCell<Conversation>),
     Feed(OnceCell<Feed>),
     Copy(FileCopy),
@@ -75,9 +75,9 @@ impl Session {
         }
     }
 
-    pub(super) fn wish(&self, number: u64, wish: Wish) -> Result<()> {
-        match self.handle(number, || Kind::Wish { _wished: self.device.wish(wish) })?.kind {
-            Kind::Wish { .. } => Ok(()),
+    pub(super) fn demand(&self, number: u64, demand: Demand) -> Result<()> {
+        match self.handle(number, || Kind::Demand { _guard: self.device.demand(demand) })?.kind {
+            Kind::Demand { .. } => Ok(()),
             _ => Err(other_kind()),
         }
     }

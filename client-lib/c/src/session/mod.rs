@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use self::files::{location_warning, read};
 use self::handles::Handles;
 use self::posts::Posts;
-use crate::device::{Device, Wish};
+use crate::device::{Demand, Device};
 use crate::failure::{Failure, Result};
 use crate::fields;
 use crate::store::Store;

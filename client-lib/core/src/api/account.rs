@@ -1,4 +1,4 @@
-//! The own account: log-in, devices, passwords and push notifications.
+//! The own account: login, devices, passwords and push notifications.
 
 use rove_protocol::ids::DeviceId;
 use rove_protocol::message::PushRegistered;
@@ -15,7 +15,7 @@ use crate::types::{AccountInfo, DeviceDetails, DeviceInfo};
 const SETTLE_MS: u64 = 1_000;
 /// How long a call waits for a session: enough for the fallback to a WebSocket.
 pub(super) const CONNECT_MS: u64 = 5_000;
-/// Time-out of each step after a log-in with a kept store. The client registers its keys anyway.
+/// Timeout of each step after a login with a kept store. The client registers its keys anyway.
 const FINISH_MS: u64 = 10_000;
 /// How long the removal of returned devices may delay the end: new tokens and a few requests.
 const REMOVE_MS: u64 = 5_000;
@@ -70,7 +70,7 @@ impl<S: Shell> Api<S> {
         self.until(CONNECT_MS, |core| !core.was_logged_out() || (core.is_up_to_date() && !core.is_closed())).await
     }
 
-    /// Completes a log-in that has [kept the store](crate::storage::handover). It waits for the new
+    /// Completes a login that has [kept the store](crate::storage::handover). It waits for the new
     /// leaf, so that all later messages open, and then removes the earlier device from the account.
     pub async fn finish_log_in(&self, revokes: Option<DeviceId>) {
         self.until(FINISH_MS, |core| core.encryption_status() != EncryptionStatus::Registering).await;

@@ -11,7 +11,7 @@
 //!
 //! | module | calls |
 //! |---|---|
-//! | `account` | log-in, devices, passwords, push |
+//! | `account` | login, devices, passwords, push |
 //! | `unsent` | the posts and drafts that only this device has |
 //! | `export` | the export of the account |
 //! | `people` | accounts, profiles, blocks, privacy |

@@ -58,9 +58,9 @@ impl<S: Shell> Api<S> {
     }
 
     /// Returns whether the server may get words that are meant for a conversation. Waits up to
-    /// `patience_ms` for a conversation that the device does not know yet.
-    pub(super) async fn is_plain(&self, id: ConversationId, patience_ms: u64) -> bool {
-        let mut wait = Wait::new(patience_ms);
+    /// `timeout_ms` for a conversation that the device does not know yet.
+    pub(super) async fn is_plain(&self, id: ConversationId, timeout_ms: u64) -> bool {
+        let mut wait = Wait::new(timeout_ms);
         while self.goes_on(&mut wait, LOOK_MS) {
             match self.0.look(|core| privacy(core, id)) {
                 Privacy::Unknown => self.0.sleep(LOOK_MS).await,

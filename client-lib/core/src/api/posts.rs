@@ -20,7 +20,7 @@ use crate::messages::timeline::{ItemId, LocalId, thread_of};
 use crate::outbox::{Cancel, Pending};
 use crate::types::Unsent;
 
-/// Time-out of a look-up, because the message is not stored yet. 1 s is several round trips. After
+/// Timeout of a look-up, because the message is not stored yet. 1 s is several round trips. After
 /// that, the client looks again while the message is in the outbox.
 const LOOK_UP_MS: u64 = 1_000;
 /// The time between two looks at the outboxes while [`Api::send_queued`] waits: a short round trip.

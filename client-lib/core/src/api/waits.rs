@@ -1,4 +1,4 @@
-//! The waits of calls. Each has a time-out for good links, which a slow link extends.
+//! The waits of calls. Each has a timeout for good links, which a slow link extends.
 
 use std::future::poll_fn;
 use std::pin::pin;
@@ -6,7 +6,7 @@ use std::task::Poll;
 
 use super::{Api, Shell};
 use crate::client::Client;
-use crate::requests::patience::Slowness;
+use crate::requests::link_delay::Slowness;
 
 /// How often a waiting call looks at the state that it awaits, and at the link.
 const LOOK_MS: u64 = 20;
@@ -84,7 +84,7 @@ impl<S: Shell> Api<S> {
         before(self.time_out(base_ms), work)
     }
 
-    /// Waits for a state of the client. Returns false after the time-out, or if it is closed.
+    /// Waits for a state of the client. Returns false after the timeout, or if it is closed.
     pub(super) async fn until(&self, base_ms: u64, is_so: fn(&Client) -> bool) -> bool {
         let mut wait = Wait::new(base_ms);
         while !self.0.look(|core| is_so(core) || core.is_closed()) && self.goes_on(&mut wait, LOOK_MS) {

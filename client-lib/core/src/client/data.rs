@@ -12,7 +12,7 @@ impl Client {
         self.conversations.base.table.profiles().is_bot(account)
     }
 
-    /// Returns the id that the app's back end has for an account, if the device has its profile.
+    /// Returns the id that the app's backend has for an account, if the device has its profile.
     pub fn user_id(&self, account: AccountId) -> Option<String> {
         let table = &self.conversations.base.table;
         let own = if account == table.me().account { self.account().user_id.as_deref() } else { None };

@@ -12,7 +12,7 @@ use super::account::{Credentials, IdTokenLogIn, PasswordChange, Proof};
 use super::conversations::{ConversationQuery, FeedId, ItemChange, Shows};
 use super::trace::TraceEvent;
 use crate::archive::LinkingCommand;
-use crate::connection::knock::KnockId;
+use crate::connection::probe::ProbeId;
 use crate::conversation::preference::Flag;
 use crate::encryption::KeysCommand;
 use crate::error::{Error, Outage};
@@ -126,9 +126,9 @@ pub enum Event {
     Rebound {
         connection: ConnectionId,
     },
-    /// A node has answered [`Action::Knock`].
-    KnockAnswered {
-        id: KnockId,
+    /// A node has answered [`Action::Probe`].
+    ProbeAnswered {
+        id: ProbeId,
         node: String,
     },
     /// A node has hung in a call of the HTTP API, or has answered with status 503. It becomes the
@@ -338,11 +338,11 @@ pub enum Action {
         resume: bool,
     },
     /// Find out whether a node can be reached with the packets of this carrier, without a
-    /// handshake of TLS. [`Event::KnockAnswered`] follows if it answers within
-    /// [`KNOCK_MS`](crate::connection::knock::KNOCK_MS). A shell that cannot do this ignores the
-    /// action.
-    Knock {
-        id: KnockId,
+    /// handshake of TLS. [`Event::ProbeAnswered`] follows if it answers within
+    /// [`PROBE_ANSWER_MS`](crate::connection::probe::PROBE_ANSWER_MS). A shell that cannot do this
+    /// ignores the action.
+    Probe {
+        id: ProbeId,
         node: String,
         carrier: Carrier,
     },

@@ -19,7 +19,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `link` | the part that keeps one session: connections, carriers, liveness, roaming, pauses |
-//! | `account` | the part that calls the HTTP API: log-in, devices, tokens |
+//! | `account` | the part that calls the HTTP API: login, devices, tokens |
 //! | `conversations` | the part for messages, files, names, and the lists of the app |
 //! | `io` | the time, random numbers, streams and writes, and the events between the parts |
 //! | `event` | the events, commands and actions of the shell |
@@ -206,7 +206,7 @@ impl Client {
                 conversations.files.transferred(io, id, result, link.unanswered_heartbeat_ms());
             }
             Event::Rebound { connection } => link.rebound(io, connection),
-            Event::KnockAnswered { id, node } => link.knock_answered(io, id, node),
+            Event::ProbeAnswered { id, node } => link.probe_answered(io, id, node),
             Event::NodeFailed { node } => link.avoid(io, &node),
             Event::Woke => {}
         }

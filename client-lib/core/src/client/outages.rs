@@ -1,7 +1,7 @@
 //! Knows why there is no session. It watches the link's attempts, and does not influence them.
 //!
 //! Each node and carrier keeps the result of its last attempt, and the app gets the one that
-//! explains most. So a time-out of QUIC does not hide a portal that answers only on TCP.
+//! explains most. So a timeout of QUIC does not hide a portal that answers only on TCP.
 
 use rove_protocol::registry::ErrorCode;
 
@@ -64,7 +64,7 @@ impl Outages {
         self.update(io);
     }
 
-    /// Learns from an action on its way to the shell, and adds the cause to a time-out.
+    /// Learns from an action on its way to the shell, and adds the cause to a timeout.
     pub(super) fn watch(&mut self, io: &mut Io, action: &mut Action) {
         match action {
             Action::Connect { connection, node, carrier, .. } => self.began(*connection, node, *carrier),
@@ -78,7 +78,7 @@ impl Outages {
             }
             Action::Connection(state) => self.entered(state),
             Action::Done { result: Err(error), .. } => {
-                // The usual text of a time-out already says that nothing has answered.
+                // The usual text of a timeout already says that nothing has answered.
                 *error = error.clone().during(self.current().filter(|outage| outage.cause != OutageCause::NoAnswer));
             }
             _ => {}

@@ -93,13 +93,13 @@ impl Client {
         Route::new(request, nodes, self.io.progress.answer_ms(self.io.now_ms()), random)
     }
 
-    pub(crate) fn slowness(&self) -> crate::requests::patience::Slowness {
+    pub(crate) fn slowness(&self) -> crate::requests::link_delay::Slowness {
         self.link.time_outs().slowness(&self.io)
     }
 
-    /// Returns the round trip of a slow link, for the time-outs of a shell.
-    pub fn patience(&self) -> crate::requests::patience::Patience {
-        self.link.time_outs().patience()
+    /// Returns the round trip of a slow link, for the timeouts of a shell.
+    pub fn link_delay(&self) -> crate::requests::link_delay::LinkDelay {
+        self.link.time_outs().link_delay()
     }
 
     /// Returns the carrier that probably works now. A shell may choose the transport of an HTTP

@@ -35,7 +35,7 @@ impl Client {
                     AccountEvent::NeedsTokens if link.is_started() => {
                         conversations.base.exchange.requests.request_tokens(io);
                     }
-                    // A client for notifications never gets a session, so only a log-in gives it
+                    // A client for notifications never gets a session, so only a login gives it
                     // tokens.
                     AccountEvent::NeedsTokens => io.done(NEW_TOKENS, Err(Error::Closed(ErrorCode::Unauthenticated))),
                     AccountEvent::RemovedDevicesChanged => {

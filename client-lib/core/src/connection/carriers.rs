@@ -1,7 +1,7 @@
 //! Remembers on which networks UDP does not work, and decides when to try QUIC again.
 //!
 //! A WebSocket that wins a race proves nothing about UDP: one lost packet is enough for that. So
-//! the first try of QUIC follows at once, and has a long time-out. Only if this try fails, or its
+//! the first try of QUIC follows at once, and has a long timeout. Only if this try fails, or its
 //! session answers no heartbeat, does the network count as one without UDP. Later tries follow at
 //! intervals that double.
 //!

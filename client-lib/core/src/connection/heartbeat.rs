@@ -11,7 +11,7 @@
 //!    ([`Heartbeats::should_try_others`]). If the other node answers first, the session moves
 //!    there. [`failover`](crate::connection::failover) limits how often this happens.
 //! 3. **When three heartbeats are unanswered**, sent 2 s apart: the connection is dead, and the
-//!    client reconnects. QUIC's idle time-out would take 60 s.
+//!    client reconnects. QUIC's idle timeout would take 60 s.
 //!
 //! [`path`](crate::connection::path) adds heartbeats that find a NAT that has forgotten the
 //! connection. In a lively conversation, and on a connection that cannot move, one unanswered

@@ -4,7 +4,7 @@
 //!
 //! - The app is on screen.
 //! - The app has just left the screen, and posts are queued. This lasts at most [`LINGER_MS`].
-//! - A *task* runs: a job of the system, a reply from a notification, or a log-in.
+//! - A *task* runs: a job of the system, a reply from a notification, or a login.
 //!
 //! At all other times the client is paused, so it has no socket and no open file. If posts are
 //! still queued then, the system has been asked for a job. So it has for a logout that the server

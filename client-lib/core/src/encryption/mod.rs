@@ -9,7 +9,7 @@
 //! |---|---|
 //! | `keyring` | all keys of a device, and their rows in the store |
 //! | `own` | the identity, the leaf and the key packages of this device |
-//! | `former` | the devices that the store was before a new log-in |
+//! | `former` | the devices that the store was before a new login |
 //! | `removed` | the devices that the user has removed |
 //! | `group` | the state of one conversation |
 //! | `reading` | how a commit or a message of the log changes it |
@@ -61,7 +61,7 @@ pub(crate) use self::keyring::{Keyring, Many, listed_rows, stored};
 pub use self::names::NameHash;
 pub use self::newcomers::Newcomers;
 pub use self::notice::EncryptionNotice;
-pub(crate) use self::own::{Check, Wish};
+pub(crate) use self::own::{Check, KeysRequest};
 pub(crate) use self::pins::safety_number;
 pub use self::pins::{Pin, SafetyNumber};
 pub(crate) use self::plaintext::{closed, is_meant_for, needs_target, unopened, unreadable};

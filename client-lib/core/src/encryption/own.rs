@@ -75,7 +75,7 @@ stored!(Weeks { began_ms, older, newer });
 
 /// A command that waits for the state of the directory.
 #[derive(Debug, Clone)]
-pub(crate) enum Wish {
+pub(crate) enum KeysRequest {
     Enable,
     Reset,
     Adopt(Shared),
@@ -171,17 +171,23 @@ impl Keyring {
 
     /// Carries out a command with these new secrets. Returns false if the account has another
     /// identity than the one that the device would use.
-    pub(crate) fn grant(&mut self, wish: &Wish, keys: &AccountKeys, writer: WriterId, new: [Secret; 2]) -> bool {
+    pub(crate) fn grant(
+        &mut self,
+        keys_request: &KeysRequest,
+        keys: &AccountKeys,
+        writer: WriterId,
+        new: [Secret; 2],
+    ) -> bool {
         let present = self.own.as_ref().map(|own| (Secret(own.identity), own.replaces));
-        let (identity, replaces) = match wish {
-            Wish::Enable => present.unwrap_or((new[0], None)),
-            Wish::Reset => (new[0], keys.identity),
-            Wish::Adopt(shared) => (shared.identity, None),
+        let (identity, replaces) = match keys_request {
+            KeysRequest::Enable => present.unwrap_or((new[0], None)),
+            KeysRequest::Reset => (new[0], keys.identity),
+            KeysRequest::Adopt(shared) => (shared.identity, None),
         };
         if ![None, Some(self.mls.public_key(&identity)), replaces].contains(&keys.identity) {
             return false;
         }
-        if let Wish::Adopt(shared) = wish {
+        if let KeysRequest::Adopt(shared) = keys_request {
             self.adopt_pins(shared);
         }
         if present.is_some_and(|(old, _)| old != identity) {
@@ -192,7 +198,7 @@ impl Keyring {
             self.new_leaf(writer, new[1]);
             let own = self.own.get_or_insert_default();
             (own.identity, own.replaces) = (identity.0, replaces);
-            own.is_linked = matches!(wish, Wish::Adopt(_));
+            own.is_linked = matches!(keys_request, KeysRequest::Adopt(_));
         }
         true
     }

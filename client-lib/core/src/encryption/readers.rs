@@ -1,6 +1,6 @@
 //! Who can read a conversation, by the device's own trees and not by the server's word.
 //!
-//! The list outlives a tree. So an account that returns with its identity after a log-in or a
+//! The list outlives a tree. So an account that returns with its identity after a login or a
 //! restart is no news, and every other one is.
 
 use bytes::Bytes;

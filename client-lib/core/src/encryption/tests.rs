@@ -15,7 +15,7 @@ use rove_protocol::message::{
 };
 use rove_protocol::registry::{ContentType, EventKind, PostExtension};
 
-use super::{Check, Committed, EncryptionNotice, EncryptionStatus, Keyring, Plan, Reading, Rules, Secret, Wish};
+use super::{Check, Committed, EncryptionNotice, EncryptionStatus, Keyring, KeysRequest, Plan, Reading, Rules, Secret};
 use crate::event_facts::{has_timer, without_facts};
 use crate::messages::timeline::{self, Source};
 
@@ -46,7 +46,12 @@ impl Device {
         let mut keyring = Keyring::load(Box::new(OpenMls::new()), rules, Vec::new()).unwrap();
         keyring.set_device(AccountId(account), DeviceId(device.into()));
         let none = AccountKeys::new(None, None, 0, 0);
-        assert!(keyring.grant(&Wish::Enable, &none, WRITER, [Secret([identity; 32]), Secret([device + 100; 32])]));
+        assert!(keyring.grant(
+            &KeysRequest::Enable,
+            &none,
+            WRITER,
+            [Secret([identity; 32]), Secret([device + 100; 32])]
+        ));
         let put = put_of(keyring.check(&none, NOW_MS).unwrap());
         keyring.registered(NOW_MS);
         Self { keyring, put, room: ROOM }

@@ -272,7 +272,7 @@ impl Error {
         }
     }
 
-    /// Lets a time-out name the outage during which it has happened. Other errors stay as they are.
+    /// Lets a timeout name the outage during which it has happened. Other errors stay as they are.
     #[doc(hidden)]
     #[must_use]
     pub fn during(self, outage: Option<&Outage>) -> Self {

@@ -32,10 +32,10 @@ use crate::error::{Error, Outage};
 use crate::ids::CallId;
 use crate::outbox::LocalId;
 use crate::requests::http::early_moves;
-use crate::requests::patience::Patience;
+use crate::requests::link_delay::LinkDelay;
 use crate::requests::reconnect::RetryWaits;
 
-/// Time-out of a request without progress. A busy server lets it wait 10 s for a place, and cuts a
+/// Timeout of a request without progress. A busy server lets it wait 10 s for a place, and cuts a
 /// silent body after 30 s.
 const SILENCE_MS: u64 = 45_000;
 /// The same in round trips: a new connection, and a piece that shares a slow link with the chat.
@@ -54,7 +54,7 @@ pub(crate) const ALMOST_DONE: u64 = pace::LARGEST;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TransferId(pub u64);
 
-/// A request of an upload. The shell sends it once, over TCP, without a time-out of its own.
+/// A request of an upload. The shell sends it once, over TCP, without a timeout of its own.
 #[derive(Clone, PartialEq, Eq)]
 pub struct TransferRequest {
     /// The node, `host:port`. Any other node would do too.
@@ -156,7 +156,7 @@ pub struct Uploads {
     all: Vec<Upload>,
     pace: Pace,
     ceiling: Ceiling,
-    patience: Patience,
+    link_delay: LinkDelay,
     last_id: u64,
     /// How many requests in a row got no answer. Every second one changes the node.
     unanswered: usize,
@@ -228,16 +228,16 @@ impl Uploads {
         }
     }
 
-    /// Returns when to leave a node at which a request hangs, unless it gets its full time-out.
+    /// Returns when to leave a node at which a request hangs, unless it gets its full timeout.
     fn hang_ms(&self) -> Option<u64> {
-        if self.patience.round_trip_ms() > 0 || self.left_early >= early_moves(self.nodes) {
+        if self.link_delay.round_trip_ms() > 0 || self.left_early >= early_moves(self.nodes) {
             return None;
         }
         self.flights().map(|flight| flight.deadline_ms - flight.silence_ms + flight.spread_ms + HANG_MS).min()
     }
 
-    pub fn set_patience(&mut self, patience: Patience) {
-        self.patience = patience;
+    pub fn set_link_delay(&mut self, link_delay: LinkDelay) {
+        self.link_delay = link_delay;
     }
 
     /// Returns why the requests of an upload do not reach the server.
@@ -286,7 +286,7 @@ impl Uploads {
             let piece = request.body.as_ref().inspect(|_| self.pace.began(now_ms));
             let (length, spread_ms) =
                 piece.map_or((0, 0), |piece| (piece.range.end - piece.range.start, piece.spread_ms));
-            let silence_ms = self.patience.after(upload.failures).allow_ms(SILENCE_MS, SILENCE_ROUND_TRIPS);
+            let silence_ms = self.link_delay.after(upload.failures).allow_ms(SILENCE_MS, SILENCE_ROUND_TRIPS);
             upload.flight = Some(Flight {
                 id,
                 node: node.clone(),

@@ -54,7 +54,7 @@ pub(crate) struct PartialMessage {
     is_stale: bool,
     /// True if the user wants it to stop.
     pub(crate) wants_stop: bool,
-    /// True if the present stream has sent that wish.
+    /// True if the present stream has sent that request.
     has_sent_stop: bool,
 }
 

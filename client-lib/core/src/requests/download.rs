@@ -11,9 +11,9 @@ use rove_protocol::registry::ErrorCode;
 
 use crate::error::Error;
 use crate::requests::http::early_moves;
-use crate::requests::patience::Patience;
+use crate::requests::link_delay::LinkDelay;
 
-/// Time-out of a request without a byte, on a good link. A node may wait 10 s for a free place.
+/// Timeout of a request without a byte, on a good link. A node may wait 10 s for a free place.
 const SILENCE_MS: u64 = 15_000;
 /// The same in round trips. A slow link needs several for one TLS record.
 const SILENCE_ROUND_TRIPS: u64 = 7;
@@ -27,7 +27,7 @@ const RANGE_MS: u64 = 4_000;
 /// The first range on a slow link, and the smallest one: 4 s at 16 kbit/s.
 const SMALLEST_RANGE: u64 = 8 << 10;
 /// A download fails after this time without a byte: longer than a ride in a lift.
-const PATIENCE_MS: u64 = 90_000;
+const TIMEOUT_MS: u64 = 90_000;
 /// The first pause is short, because another node usually answers at once.
 const PAUSE_MS: u64 = 200;
 /// With 5 s, a download continues soon after a long outage.
@@ -41,23 +41,23 @@ pub const TEMPORARY: [ErrorCode; 4] =
     [ErrorCode::Busy, ErrorCode::Unavailable, ErrorCode::RateLimited, ErrorCode::Timeout];
 
 /// Returns the pause after the last of `failures` temporary failures in a row. `None` if it would
-/// end after the download's patience, of which `stalled_ms` are used.
+/// end after the download's timeout, of which `stalled_ms` are used.
 pub fn pause_ms(failures: u32, retry_after_ms: u32, stalled_ms: u64) -> Option<u64> {
     let pause_ms = (PAUSE_MS * u64::from(failures)).min(LONGEST_PAUSE_MS).max(retry_after_ms.into());
-    (stalled_ms.saturating_add(pause_ms) <= PATIENCE_MS).then_some(pause_ms)
+    (stalled_ms.saturating_add(pause_ms) <= TIMEOUT_MS).then_some(pause_ms)
 }
 
-/// Returns the time-out of a request without a byte, after this many time-outs in a row.
-pub fn silence_ms(patience: Patience, time_outs: u32) -> u64 {
-    patience.after(time_outs).allow_ms(SILENCE_MS, SILENCE_ROUND_TRIPS)
+/// Returns the timeout of a request without a byte, after this many timeouts in a row.
+pub fn silence_ms(link_delay: LinkDelay, time_outs: u32) -> u64 {
+    link_delay.after(time_outs).allow_ms(SILENCE_MS, SILENCE_ROUND_TRIPS)
 }
 
 /// Returns the limit for the next range if the link is slow. Downloads then also take turns.
 /// The last range has brought `bytes` in `took_ms`; both are 0 at first.
-pub fn slow_range(patience: Patience, bytes: u64, took_ms: u64) -> Option<u64> {
+pub fn slow_range(link_delay: LinkDelay, bytes: u64, took_ms: u64) -> Option<u64> {
     // The round trip contains the queue that the ranges cause, so it must not count without limit.
-    let busy_ms = took_ms.saturating_sub(patience.round_trip_ms().min(RANGE_MS)).max(RANGE_MS / 4);
-    (patience.round_trip_ms() >= SLOW_MS).then(|| SMALLEST_RANGE.max(bytes.saturating_mul(RANGE_MS) / busy_ms))
+    let busy_ms = took_ms.saturating_sub(link_delay.round_trip_ms().min(RANGE_MS)).max(RANGE_MS / 4);
+    (link_delay.round_trip_ms() >= SLOW_MS).then(|| SMALLEST_RANGE.max(bytes.saturating_mul(RANGE_MS) / busy_ms))
 }
 
 /// Returns the place in the file at which the body of an answer begins, or `None` if the body is
@@ -110,7 +110,7 @@ impl Retries {
 
     /// Returns the time until the download gives up.
     pub fn left_ms(&self, now_ms: u64) -> u64 {
-        (self.since_ms + PATIENCE_MS).saturating_sub(now_ms)
+        (self.since_ms + TIMEOUT_MS).saturating_sub(now_ms)
     }
 
     /// Returns the node for the next request, of the best ones first.
@@ -119,9 +119,9 @@ impl Retries {
     }
 
     /// Returns how long the next request waits for the head of its answer, if another of `nodes`
-    /// should be asked before the time-out.
-    pub fn hang_ms(&self, patience: Patience, nodes: usize) -> Option<u64> {
-        (patience.round_trip_ms() == 0 && self.skipped < early_moves(nodes)).then_some(HANG_MS)
+    /// should be asked before the timeout.
+    pub fn hang_ms(&self, link_delay: LinkDelay, nodes: usize) -> Option<u64> {
+        (link_delay.round_trip_ms() == 0 && self.skipped < early_moves(nodes)).then_some(HANG_MS)
     }
 
     pub fn failed(&mut self, error: &Error, now_ms: u64) -> Next {
@@ -153,7 +153,7 @@ mod tests {
     #[test]
     fn only_the_first_node_on_a_good_link_is_left_early() {
         let mut retries = Retries::new(0);
-        let good = Patience::default();
+        let good = LinkDelay::default();
         let mut slow = good;
         slow.measured(600);
         assert_eq!(
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn pauses_grow_and_nodes_alternate_until_the_patience_ends() {
+    fn pauses_grow_and_nodes_alternate_until_the_timeout() {
         let nodes = ["a", "b"].map(str::to_owned);
         let mut retries = Retries::new(1_000);
         let mut now_ms = 1_000;
@@ -197,11 +197,11 @@ mod tests {
 
     #[test]
     fn ranges_fill_a_slow_link_for_four_seconds() {
-        let mut patience = Patience::default();
-        assert_eq!(slow_range(patience, 0, 0), None);
-        patience.measured(3_000);
+        let mut link_delay = LinkDelay::default();
+        assert_eq!(slow_range(link_delay, 0, 0), None);
+        link_delay.measured(3_000);
         for bytes_a_ms in [2, 16, 1_000] {
-            let range = (0..9).fold(0, |last, _| slow_range(patience, last, 3_000 + last / bytes_a_ms).unwrap());
+            let range = (0..9).fold(0, |last, _| slow_range(link_delay, last, 3_000 + last / bytes_a_ms).unwrap());
             assert!((3_900..4_100).contains(&(range / bytes_a_ms)), "{range}");
         }
     }

@@ -14,7 +14,7 @@ pub use route::{Route, is_fault_of_node};
 /// second.
 const ATTEMPTS: u32 = 5;
 /// The longest wait of a rate limit after which the client repeats the call by itself. The pages of
-/// an export have such waits. After a failed log-in, the user must know of the wait.
+/// an export have such waits. After a failed login, the user must know of the wait.
 const SHORT_MS: u32 = 1_000;
 /// The only call whose body is not JSON.
 pub(crate) const AVATAR_PATH: &str = "/v1/account/avatar";

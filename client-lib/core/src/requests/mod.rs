@@ -3,6 +3,6 @@
 pub mod download;
 pub mod event_stream;
 pub mod http;
-pub mod patience;
+pub mod link_delay;
 pub mod push;
 pub mod reconnect;

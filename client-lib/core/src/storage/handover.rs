@@ -1,4 +1,4 @@
-//! What a log-in does with the store of an earlier device.
+//! What a login does with the store of an earlier device.
 //!
 //! The store may have the only copy of encrypted messages. So a shell logs in with a client that
 //! has no store, and changes the store only after the server has accepted the user:
@@ -23,7 +23,7 @@ use crate::storage::store::{AccountRow, Change, Fact, Loaded, OutboxRow};
 const ONLY_COPY: &str = "This device has encrypted or unsent messages of an account that was logged out, which \
     another account would delete. Log in as that account to keep them.";
 
-/// A log-in with a store that has the account of an earlier device.
+/// A login with a store that has the account of an earlier device.
 #[derive(Debug, Clone, Copy)]
 pub struct Handover<'a> {
     loaded: &'a Loaded,
@@ -31,7 +31,7 @@ pub struct Handover<'a> {
     checks_pins: bool,
 }
 
-/// Whether a log-in may empty the store of another account.
+/// Whether a login may empty the store of another account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Emptying {
     Forbidden,
@@ -49,7 +49,7 @@ pub struct Kept {
     pub revokes: Option<DeviceId>,
 }
 
-/// Returns the error of a log-in that must keep the store, but is that of another account.
+/// Returns the error of a login that must keep the store, but is that of another account.
 pub fn other_account() -> Error {
     let message = "this store has the messages of another account or server; log in as that account, or use another \
                    store";
@@ -111,7 +111,7 @@ impl<'a> Handover<'a> {
     }
 
     /// Returns the address at which to log in. If `server` has known and new pins, as before a
-    /// change of the server's key, a store with keys trusts only the known ones for the log-in.
+    /// change of the server's key, a store with keys trusts only the known ones for the login.
     pub fn address(&self, server: &str) -> String {
         let known: Vec<&str> = pins(server).filter(|pin| self.has_pin(pin)).collect();
         match server.split_once('?') {

@@ -88,7 +88,7 @@ pub enum LossReason {
     TooLarge,
     /// The device has disappearing messages, which no archive gets.
     Disappearing,
-    /// The server no longer accepts the device. A log-in of the same account keeps everything.
+    /// The server no longer accepts the device. A login of the same account keeps everything.
     LoggedOut,
     /// The server did not answer, or has refused the archive.
     Failed,

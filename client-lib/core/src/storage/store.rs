@@ -36,7 +36,7 @@ pub const RESTORE: PartitionId = PartitionId(0);
 /// The account and device of the store. There is one such row.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct AccountRow {
-    /// `rove://…`, as given at log-in.
+    /// `rove://…`, as given at login.
     pub server: String,
     pub account: AccountId,
     pub device: DeviceId,
@@ -177,7 +177,7 @@ pub struct NameRow {
     pub app: AppInfo,
 }
 
-/// The relation of an account to the app's back end. Only profiles contain it.
+/// The relation of an account to the app's backend. Only profiles contain it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AppInfo {
     pub is_bot: bool,

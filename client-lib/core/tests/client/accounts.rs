@@ -1,4 +1,4 @@
-//! Log-in with an ID token, and deleted accounts.
+//! Login with an ID token, and deleted accounts.
 
 use bytes::Bytes;
 use rove_client_core::client::{Action, Answer, CallId, Command, Event, IdTokenLogIn, Proof};

@@ -28,7 +28,7 @@ const ROOM: ConversationId = ConversationId([1; 16]);
 const BOB: AccountId = AccountId(2);
 const ITEM: ItemId = ItemId::Event(Seq(3));
 
-/// Gives the same answer to every command, or never answers. Every time-out is over at once.
+/// Gives the same answer to every command, or never answers. Every timeout is over at once.
 struct Fixed {
     client: Client,
     answer: Option<Answer>,

@@ -159,7 +159,7 @@ fn a_command_waits_longer_on_a_slow_link_and_while_its_answer_flows() {
 fn the_first_two_attempts_at_a_cluster_have_the_link_to_themselves() {
     let mut shell = Shell::new(&["a", "b", "c"]);
     shell.command(0, Command::Start);
-    while !shell.actions.iter().any(|action| matches!(action, Action::Knock { .. })) {
+    while !shell.actions.iter().any(|action| matches!(action, Action::Probe { .. })) {
         shell.now_ms = shell.client.next_wake_ms().unwrap();
         shell.handle(Event::Woke);
     }

@@ -1,4 +1,4 @@
-//! Which log-in keeps the store of an earlier device.
+//! Which login keeps the store of an earlier device.
 
 use bytes::Bytes;
 use rove_client_core::storage::handover::Handover;

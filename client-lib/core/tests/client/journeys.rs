@@ -37,7 +37,7 @@ struct Flow {
 
 #[derive(Clone, Copy, PartialEq)]
 enum Outage {
-    /// Packets vanish. A browser's knocks stay unanswered also afterwards.
+    /// Packets vanish. A browser's probes stay unanswered also afterwards.
     Silent,
     /// Each attempt fails at once.
     Refusing,
@@ -53,7 +53,7 @@ struct World {
     network: u64,
     outage: Option<(Outage, u64)>,
     flows: BTreeMap<ConnectionId, Flow>,
-    knocks: Vec<(u64, Event)>,
+    probes: Vec<(u64, Event)>,
     attempts: Vec<Carrier>,
     /// The states of the app that the server has received.
     states: Vec<ClientState>,
@@ -74,7 +74,7 @@ impl World {
             network: 0,
             outage: None,
             flows: BTreeMap::new(),
-            knocks: Vec::new(),
+            probes: Vec::new(),
             attempts: Vec::new(),
             states: Vec::new(),
             hellos: 0,
@@ -186,17 +186,17 @@ impl World {
             }
         }
         let is_blind = self.kind.0 && matches!(self.outage, Some((Outage::Silent, _)));
-        let can_knock = !is_blind && self.present_outage().is_none();
+        let can_probe = !is_blind && self.present_outage().is_none();
         for action in std::mem::take(&mut self.shell.actions) {
             match action {
                 Action::SendDatagram { connection, bytes } if self.reaches(connection) => {
                     self.heartbeats += 1;
                     self.send(connection, 0, Event::Datagram { connection, bytes: heartbeat_ack(bytes) });
                 }
-                Action::Knock { id, node, carrier }
-                    if can_knock && (carrier == WebSocket || self.kind.0 || self.kind.2) =>
+                Action::Probe { id, node, carrier }
+                    if can_probe && (carrier == WebSocket || self.kind.0 || self.kind.2) =>
                 {
-                    self.knocks.push((self.shell.now_ms + self.round_trip_ms, Event::KnockAnswered { id, node }));
+                    self.probes.push((self.shell.now_ms + self.round_trip_ms, Event::ProbeAnswered { id, node }));
                 }
                 Action::Disconnect { connection, .. } => _ = self.flows.remove(&connection),
                 _ => {}
@@ -209,7 +209,7 @@ impl World {
         self.carry_out();
         let flows = self.flows.values_mut().filter(|flow| flow.network == self.network).map(|flow| &mut flow.down);
         let wake = &mut vec![(self.shell.client.next_wake_ms().unwrap_or(u64::MAX), Event::Woke)];
-        let queues = flows.chain([&mut self.knocks, wake]).filter(|queue| !queue.is_empty());
+        let queues = flows.chain([&mut self.probes, wake]).filter(|queue| !queue.is_empty());
         let first = queues.min_by_key(|queue| queue[0].0).unwrap();
         self.shell.now_ms = first[0].0.clamp(self.shell.now_ms, end_ms);
         let is_due = first[0].0 <= end_ms;

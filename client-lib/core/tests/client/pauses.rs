@@ -59,7 +59,7 @@ fn a_pause_does_not_wait_for_a_page_of_history() {
     shell.command(3, Command::Pause);
     shell.store();
     assert!(shell.done(3).is_some());
-    // The request gets its full time-out after the pause.
+    // The request gets its full timeout after the pause.
     shell.now_ms += 3_600_000;
     shell.command(4, Command::Resume);
     assert!(shell.done(2).is_none());

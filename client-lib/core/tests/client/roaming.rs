@@ -27,13 +27,13 @@ enum Arrival {
     Acknowledgement(QuietHeartbeat),
 }
 
-/// A client and its path. Nothing that was lost is sent again, as after a long time-out of QUIC.
+/// A client and its path. Nothing that was lost is sent again, as after a long timeout of QUIC.
 #[allow(clippy::struct_excessive_bools, reason = "independent faults")]
 struct World {
     shell: Shell,
     is_in_tunnel: bool,
-    can_knock: bool,
-    /// Whether the node answers nothing but knocks.
+    can_probe: bool,
+    /// Whether the node answers nothing but probes.
     is_busy: bool,
     /// A connection that gets no answers any more.
     stuck: Option<ConnectionId>,
@@ -44,7 +44,7 @@ struct World {
     heartbeats: Vec<u64>,
     /// The packets of heartbeats, their answers and acknowledgements.
     packets: usize,
-    knocks: usize,
+    probes: usize,
     /// When each attempt to connect began.
     attempts: Vec<u64>,
     arrivals: Vec<(u64, Arrival)>,
@@ -56,14 +56,14 @@ impl World {
         let mut world = Self {
             shell: Shell::in_room(&[]).0,
             is_in_tunnel: false,
-            can_knock: true,
+            can_probe: true,
             is_busy: false,
             stuck: None,
             hanging: None,
             mapping_ms: u64::MAX,
             heartbeats: Vec::new(),
             packets: 0,
-            knocks: 0,
+            probes: 0,
             attempts: Vec::new(),
             arrivals: Vec::new(),
             seq: 0,
@@ -108,9 +108,9 @@ impl World {
                     let is_quiet = Heartbeat::is_quiet(frame.body.clone());
                     self.heartbeat(connection, Heartbeat::decode_body(frame.body).unwrap().number, is_quiet);
                 }
-                Action::Knock { id, node, .. } if self.can_knock => {
-                    self.knocks += 1;
-                    self.answer(1, Arrival::Event(Event::KnockAnswered { id, node }));
+                Action::Probe { id, node, .. } if self.can_probe => {
+                    self.probes += 1;
+                    self.answer(1, Arrival::Event(Event::ProbeAnswered { id, node }));
                 }
                 Action::Disconnect { connection, .. } => {
                     self.arrivals.retain(|(_, arrival)| !matches!(arrival, Arrival::Welcome(id) if *id == connection));
@@ -198,7 +198,7 @@ fn a_lively_conversation_checks_the_path_and_an_idle_one_does_not() {
     assert_eq!((lively[0], longest_gap(&lively), lively.len()), (1_000, 2_000 + ROUND_TRIP_MS, 15));
     world.packets = 0;
     let idle = world.heartbeats_in(HOUR_MS);
-    assert_eq!((longest_gap(&idle[..3]), longest_gap(&idle), world.knocks), (20_000, 25_000, 0));
+    assert_eq!((longest_gap(&idle[..3]), longest_gap(&idle), world.probes), (20_000, 25_000, 0));
     assert!(world.packets <= 300, "{} packets in an idle hour", world.packets);
 }
 
@@ -293,7 +293,7 @@ fn a_client_in_the_background_stays_silent() {
     let connection = world.shell.client.session_id().unwrap();
     world.shell.handle(Event::ConnectionLost { connection, code: ErrorCode::Timeout, by_peer: false });
     world.pass(600_000);
-    assert!(world.knocks == 0 && longest_gap(&world.attempts) > 10_000);
+    assert!(world.probes == 0 && longest_gap(&world.attempts) > 10_000);
 }
 
 #[test]
@@ -397,21 +397,21 @@ fn a_session_that_answers_after_a_short_tunnel_stays() {
 }
 
 #[test]
-fn a_shell_that_cannot_knock_makes_short_attempts_in_a_tunnel() {
+fn a_shell_that_cannot_probe_makes_short_attempts_in_a_tunnel() {
     let mut world = World::new();
-    world.can_knock = false;
+    world.can_probe = false;
     world.tunnel(600_000);
     let long = world.attempts.windows(2).filter(|pair| pair[1] - pair[0] > 3_250).count();
     assert!((10..=world.attempts.len() / 10).contains(&long), "{long} of {}", world.attempts.len());
 }
 
 #[test]
-fn a_busy_node_gets_no_more_attempts_because_of_knocks() {
+fn a_busy_node_gets_no_more_attempts_because_of_probes() {
     let mut world = World::new();
     world.is_busy = true;
     world.pass(600_000);
     assert!(world.attempts.windows(2).all(|pair| pair[1] - pair[0] >= 10_000), "{:?}", world.attempts);
-    assert!(world.knocks < 160, "{}", world.knocks);
+    assert!(world.probes < 160, "{}", world.probes);
 }
 
 #[test]

@@ -215,7 +215,7 @@ impl World {
                 Action::SendDatagram { connection, bytes } => {
                     self.at(answered_ms, Event::Datagram { connection, bytes: heartbeat_ack(bytes) });
                 }
-                Action::Knock { id, node, .. } => self.at(answered_ms, Event::KnockAnswered { id, node }),
+                Action::Probe { id, node, .. } => self.at(answered_ms, Event::ProbeAnswered { id, node }),
                 Action::Disconnect { connection, .. } => _ = self.flows.remove(&connection),
                 _ => {}
             }

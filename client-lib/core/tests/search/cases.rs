@@ -1,4 +1,4 @@
-// The test cases for all search back ends. The tests of each store include this file.
+// The test cases for all search backends. The tests of each store include this file.
 // A case is a message, the words of a search, and the excerpt with its matches in brackets.
 [
     ("harbour lights".to_owned(), "LIG", Some("harbour [lights]".to_owned())),

@@ -3,7 +3,7 @@
 import { functions, peer } from "./host.ts";
 
 export const PASSWORD = "correct horse battery staple";
-export const PATIENCE_MS = 60_000;
+export const TIMEOUT_MS = 60_000;
 
 let root = "";
 let paths = 0;

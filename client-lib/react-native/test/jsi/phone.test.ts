@@ -6,13 +6,13 @@ import { dirname, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { Backend } from "../../../web/test/support/backend.ts";
-import { PASSWORD, PATIENCE_MS, temporaryDirectory, until } from "../../../web/test/support/basics.ts";
+import { PASSWORD, TIMEOUT_MS, temporaryDirectory, until } from "../../../web/test/support/basics.ts";
 import { startRelay } from "../../../web/test/support/relay.ts";
 import { startServer } from "../../../web/test/support/servers.ts";
 import { Terminal } from "../../../web/test/support/terminal.ts";
 import { App, bundle } from "../support/app.ts";
 
-const timeout = 2 * PATIENCE_MS;
+const timeout = 2 * TIMEOUT_MS;
 const code = await bundle();
 const numbered = (name: string, count: number) => Array.from({ length: count }, (_, index) => `${name} ${index}`);
 
@@ -125,7 +125,7 @@ test("queued posts survive a kill, and a job sends them without JavaScript", { t
 
   await server.start();
   const job = App.start(t, code, store);
-  assert.equal(await job.run(({ host }, ms) => host.runJob(ms), PATIENCE_MS), 0);
+  assert.equal(await job.run(({ host }, ms) => host.runJob(ms), TIMEOUT_MS), 0);
   assert.deepEqual(await bob.texts("alice"), ["first", "second", ...numbered("queued", 20), "last"]);
 });
 

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Backend } from "../../../web/test/support/backend.ts";
-import { PATIENCE_MS, type Scope, temporaryDirectory } from "../../../web/test/support/basics.ts";
+import { TIMEOUT_MS, type Scope, temporaryDirectory } from "../../../web/test/support/basics.ts";
 import { type Server, startCluster, startServer } from "../../../web/test/support/servers.ts";
 import { Terminal } from "../../../web/test/support/terminal.ts";
 import { App, bundle } from "../support/app.ts";
@@ -54,7 +54,7 @@ function helpers(scope: Scope): Functions {
 }
 
 for (const [file, skipped] of Object.entries(SCENARIOS)) {
-  test(`${file}.test.ts`, { timeout: 5 * PATIENCE_MS }, async (t) => {
+  test(`${file}.test.ts`, { timeout: 5 * TIMEOUT_MS }, async (t) => {
     const app = App.start(t, await bundle([`../web/test/node/${file}.test.ts`], REPLACEMENTS), undefined, helpers(t));
     await app.call("setRoot", temporaryDirectory());
     const all = (await app.call("testNames")) as string[];
@@ -62,6 +62,6 @@ for (const [file, skipped] of Object.entries(SCENARIOS)) {
     assert.ok(names.length > 0);
     assert.equal(names.length + skipped.length, all.length);
     for (const name of names)
-      await t.test(name, { timeout: 2 * PATIENCE_MS }, () => app.call("runTest", name) as Promise<void>);
+      await t.test(name, { timeout: 2 * TIMEOUT_MS }, () => app.call("runTest", name) as Promise<void>);
   });
 }

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { after, afterEach, before, describe, test } from "node:test";
 import type { Conversation } from "rove-client";
 import { textsUntil } from "../../../web/test/support/feeds.ts";
-import { BROWSERS, PATIENCE_MS, until } from "../../../web/test/support/index.ts";
+import { BROWSERS, TIMEOUT_MS, until } from "../../../web/test/support/index.ts";
 import { PHONE } from "../looks.ts";
 import { Shop } from "./shop.ts";
 
@@ -33,7 +33,7 @@ async function act(label: string): Promise<void> {
   await shop.page.click(`.rove-row:last-child [aria-label="${label}"]`);
 }
 
-describe("mishaps", { skip: !BROWSERS.includes("chromium"), timeout: 10 * PATIENCE_MS }, () => {
+describe("mishaps", { skip: !BROWSERS.includes("chromium"), timeout: 10 * TIMEOUT_MS }, () => {
   before(async () => {
     shop = await Shop.open({ after: (cleanUp) => cleanUps.unshift(cleanUp) });
     await shop.page.setViewport(PHONE);

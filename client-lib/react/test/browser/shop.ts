@@ -9,7 +9,7 @@ import { build } from "esbuild";
 import type { Page } from "puppeteer-core";
 import { Client, type Conversation } from "rove-client";
 import { Backend } from "../../../web/test/support/backend.ts";
-import { PATIENCE_MS, type Scope } from "../../../web/test/support/basics.ts";
+import { TIMEOUT_MS, type Scope } from "../../../web/test/support/basics.ts";
 import { type Server, launch, reservePort, startServer, temporaryDirectory } from "../../../web/test/support/index.ts";
 import { HOST } from "../../../web/test/support/ports.ts";
 import type { AppProps } from "./page.tsx";
@@ -57,7 +57,7 @@ export class Shop {
     scope.after(() => shop.agent.close());
     await shop.#serve(scope);
     shop.page = await (await launching).newPage();
-    shop.page.setDefaultTimeout(PATIENCE_MS);
+    shop.page.setDefaultTimeout(TIMEOUT_MS);
     shop.page.on("pageerror", (error) => shop.#problems.push(String(error)));
     shop.page.on("console", (message) => {
       // The browser reports failed requests too, which some tests cause.

@@ -7,7 +7,7 @@ import { join, resolve } from "node:path";
 import { type TestContext, test } from "node:test";
 import { promisify } from "node:util";
 import { Backend } from "../../../web/test/support/backend.ts";
-import { BROWSERS, PATIENCE_MS, launch, reservePort, startServer } from "../../../web/test/support/index.ts";
+import { BROWSERS, TIMEOUT_MS, launch, reservePort, startServer } from "../../../web/test/support/index.ts";
 import { temporaryDirectory, until } from "../../../web/test/support/index.ts";
 import { HOST } from "../../../web/test/support/ports.ts";
 import { inspect } from "../looks.ts";
@@ -68,7 +68,7 @@ async function chat(t: TestContext, site: string, name: string): Promise<void> {
   const backend = await Backend.create(server);
   const page = await browser.newPage();
   const problems: string[] = [];
-  page.setDefaultTimeout(PATIENCE_MS);
+  page.setDefaultTimeout(TIMEOUT_MS);
   page.on("pageerror", (error) => problems.push(String(error)));
   page.on("console", (message) => message.type() === "error" && problems.push(message.text()));
   try {

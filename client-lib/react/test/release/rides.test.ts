@@ -7,7 +7,7 @@ import { dirname } from "node:path";
 import { test } from "node:test";
 import type { Page } from "puppeteer-core";
 import { program } from "../../../web/test/support/basics.ts";
-import { BROWSERS, PATIENCE_MS, launch } from "../../../web/test/support/index.ts";
+import { BROWSERS, TIMEOUT_MS, launch } from "../../../web/test/support/index.ts";
 import { inspect } from "../looks.ts";
 
 test("Ria and Dan chat, and the backend moderates them", { skip: !BROWSERS.includes("chromium") }, async (t) => {
@@ -30,7 +30,7 @@ test("Ria and Dan chat, and the backend moderates them", { skip: !BROWSERS.inclu
   const browser = await launch(t, "chromium");
   const open = async (name: string): Promise<Page> => {
     const page = await browser.newPage({ type: "window" });
-    page.setDefaultTimeout(PATIENCE_MS);
+    page.setDefaultTimeout(TIMEOUT_MS);
     await page.goto(new RegExp(`${name}: (\\S+)`).exec(output)?.[1] ?? assert.fail(output));
     await page.locator(".rove-entry::-p-text(Ride 81)").click();
     await page.waitForSelector("strong::-p-text(B-RV 53)");

@@ -214,7 +214,7 @@ impl SqliteStore {
         match (&written, earlier) {
             (_, Some(earlier)) if (&earlier.server, earlier.device) == (&row.server, row.device) => {}
             (Err(_), _) => secrets.forget(row)?,
-            // The log-in has succeeded even if the old entry stays.
+            // The login has succeeded even if the old entry stays.
             (Ok(()), Some(earlier)) => _ = secrets.forget(&earlier),
             (Ok(()), None) => {}
         }

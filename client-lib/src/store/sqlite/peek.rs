@@ -30,10 +30,10 @@ pub(crate) struct Peek {
 
 impl Peek {
     /// Opens the database read-only, without the store's lock. Returns `None` unless the
-    /// conversation is encrypted. Waits at most `patience` for a lock of another process.
-    pub(crate) fn read(path: &Path, id: ConversationId, patience: Duration) -> Result<Option<Self>, Error> {
+    /// conversation is encrypted. Waits at most `timeout` for a lock of another process.
+    pub(crate) fn read(path: &Path, id: ConversationId, timeout: Duration) -> Result<Option<Self>, Error> {
         let mut connection = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_ONLY).map_err(failed)?;
-        connection.busy_timeout(patience).map_err(failed)?;
+        connection.busy_timeout(timeout).map_err(failed)?;
         Self::within(&*connection.transaction().map_err(failed)?, id)
     }
 

@@ -11,7 +11,7 @@ const CACHE = "rove-certificates";
 const KEY = "https://rove.invalid/certificates";
 /** Limit of remembered nodes: as many as the engine stores. */
 const MAX_NODES = 16;
-/** Time-out of a discovery: it takes 15 s on a very slow link, and longer on a full one. */
+/** Timeout of a discovery: it takes 15 s on a very slow link, and longer on a full one. */
 const DISCOVERY_MS = 60_000;
 
 const isHash = (hash: unknown): hash is string => typeof hash === "string" && /^([\w-]{43})?$/.test(hash);

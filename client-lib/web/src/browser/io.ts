@@ -5,7 +5,7 @@ import { Obstacle } from "../obstacle.ts";
 import type { Io } from "../shell.ts";
 import { discoverHash, knownHash } from "./certificates.ts";
 import { BARE, explainFetch, explainWebSocket, forgetFindings, statusOf } from "./diagnosis.ts";
-import { knock } from "./knocks.ts";
+import { probe } from "./probes.ts";
 import { webSocket } from "./sockets.ts";
 import { isWebKit } from "./webkit.ts";
 
@@ -31,7 +31,7 @@ export const io: Io = {
     }
   },
 
-  knock,
+  probe,
 
   async http({ url, method, headers, body, expectedBytes }, signal, progress) {
     const request = { method, headers, body: body as BodyInit | undefined, signal };

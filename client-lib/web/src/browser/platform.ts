@@ -53,7 +53,7 @@ export async function openPort(options: Options, files: Files, _isShared: boolea
 
 /**
  * Waits until the earlier ports of a store have a client, or are closed. A port that fails closes
- * its engine, and that would interrupt a log-in. Returns a function that ends the turn.
+ * its engine, and that would interrupt a login. Returns a function that ends the turn.
  */
 async function takeTurn(store: string): Promise<() => void> {
   const earlier = turns.get(store);

@@ -50,7 +50,7 @@ export function createIo(proxy?: OutgoingProxy): Io & { dropIdle(): void } {
       return upgrade(await connect(new URL(origin), server, paths, signal, steps), origin, steps, notePage);
     },
 
-    async knock(origin, signal) {
+    async probe(origin, signal) {
       const url = new URL(origin);
       const ways = [(race: AbortSignal) => openTcp(url, race)];
       if (proxy && url.protocol === "https:") ways.push((race) => proxy.tunnel(url, race));

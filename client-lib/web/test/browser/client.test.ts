@@ -6,7 +6,7 @@ import type { Options } from "rove-client";
 import * as support from "../support/index.ts";
 import { env } from "./site.ts";
 
-const { BROWSERS, PASSWORD, PATIENCE_MS, Terminal, launch, startCluster, startServer } = support;
+const { BROWSERS, PASSWORD, TIMEOUT_MS, Terminal, launch, startCluster, startServer } = support;
 
 let accounts = 0;
 
@@ -54,7 +54,7 @@ for (const name of BROWSERS) {
 
     const passed = new Set<TestContext>();
     const it = (title: string, body: (t: TestContext) => Promise<void>) =>
-      test(title, { timeout: 2 * PATIENCE_MS }, (t) => body(t).then(() => void passed.add(t)));
+      test(title, { timeout: 2 * TIMEOUT_MS }, (t) => body(t).then(() => void passed.add(t)));
 
     /** Opens a tab. If the test fails, prints the tab's console and the trace of its client. */
     async function newTab(t: TestContext, url = server.url): Promise<Page> {

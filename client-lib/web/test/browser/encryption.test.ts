@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { Page } from "puppeteer-core";
 import { Client } from "rove-client";
 import { textsUntil } from "../support/feeds.ts";
-import { BROWSERS, PASSWORD, PATIENCE_MS, launch, startServer } from "../support/index.ts";
+import { BROWSERS, PASSWORD, TIMEOUT_MS, launch, startServer } from "../support/index.ts";
 import { env } from "./site.ts";
 
 const hasFetchedEncryption = (page: Page) =>
@@ -18,7 +18,7 @@ const reopen = (page: Page, id: string) =>
   }, id);
 
 for (const name of BROWSERS) {
-  test(`${name}: a following tab turns encryption on, and takes over`, { timeout: 3 * PATIENCE_MS }, async (t) => {
+  test(`${name}: a following tab turns encryption on, and takes over`, { timeout: 3 * TIMEOUT_MS }, async (t) => {
     const [browser, server] = await Promise.all([launch(t, name), startServer(t, { env })]);
     const bob = await Client.signUp(server.address, "bob", PASSWORD);
     t.after(() => bob.close());

@@ -9,7 +9,7 @@ import { pattern, postedItem, sha256Of } from "../support/files.ts";
 import * as support from "../support/index.ts";
 import { env } from "./site.ts";
 
-const { BROWSERS, PASSWORD, PATIENCE_MS, launch, startServer, until } = support;
+const { BROWSERS, PASSWORD, TIMEOUT_MS, launch, startServer, until } = support;
 
 /** More than one piece of the vault, and of a download. */
 const LARGE = 1_300_000;
@@ -29,7 +29,7 @@ for (const name of BROWSERS) {
     after(() => Promise.all(cleanUps.map((cleanUp) => cleanUp())));
 
     const it = (title: string, body: (t: TestContext) => Promise<void>) =>
-      test(title, { timeout: 2 * PATIENCE_MS }, body);
+      test(title, { timeout: 2 * TIMEOUT_MS }, body);
 
     /** Only one of the server's two origins has the service worker. */
     async function newTab(t: TestContext, hasServiceWorker = true): Promise<Page> {

@@ -1,10 +1,10 @@
 import { test } from "node:test";
 import { FIXTURES, check, inBrowser, recorded, startOn } from "../fixtures/opened.ts";
 import { writeFixture } from "../fixtures/write.ts";
-import { BROWSERS, PATIENCE_MS, launch } from "../support/index.ts";
+import { BROWSERS, TIMEOUT_MS, launch } from "../support/index.ts";
 import { env } from "./site.ts";
 
-const options = { timeout: 2 * PATIENCE_MS };
+const options = { timeout: 2 * TIMEOUT_MS };
 const written = process.env.ROVE_WRITE_FIXTURE;
 if (written) test(`writes the fixture ${written}`, options, (t) => writeFixture(t, written, env));
 

@@ -46,16 +46,16 @@ for (const name of BROWSERS.slice(0, 1)) {
       await onWebTransport();
     });
 
-    await t.test("a knock finds the end of a captive portal", async () => {
+    await t.test("a probe finds the end of a captive portal", async () => {
       const before = await count("reached again");
-      let knocks = 0;
-      relay.isCaptive = (request) => ((knocks += Number(request.includes("/healthz"))), true);
+      let probes = 0;
+      relay.isCaptive = (request) => ((probes += Number(request.includes("/healthz"))), true);
       relay.network += 1;
       await page.evaluate(() => dispatchEvent(new Event("online")));
-      await until("the portal has answered two knocks", () => knocks >= 2);
+      await until("the portal has answered two probes", () => probes >= 2);
       assert.equal(await count("reached again"), before);
       relay.isCaptive = (request) => !request.includes("/healthz");
-      await until("the node has answered a knock", async () => (await count("reached again")) > before);
+      await until("the node has answered a probe", async () => (await count("reached again")) > before);
       relay.isCaptive = () => false;
       await page.evaluate(() => dispatchEvent(new Event("online")));
       await hear("free");

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Page } from "puppeteer-core";
 import { Backend } from "../support/backend.ts";
-import { BROWSERS, PATIENCE_MS, launch, startServer } from "../support/index.ts";
+import { BROWSERS, TIMEOUT_MS, launch, startServer } from "../support/index.ts";
 import { env } from "./site.ts";
 
 /** Logs in twice at once, as React's strict mode does, and closes the first client. */
@@ -23,7 +23,7 @@ const enter = (page: Page, userId: string, token: string) =>
   );
 
 for (const name of BROWSERS) {
-  test(`${name}: tabs share a user's login, beside another user`, { timeout: 2 * PATIENCE_MS }, async (t) => {
+  test(`${name}: tabs share a user's login, beside another user`, { timeout: 2 * TIMEOUT_MS }, async (t) => {
     const [browser, server] = await Promise.all([launch(t, name), startServer(t, { env })]);
     const backend = await Backend.create(server);
     const open = async () => {

@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
 import { Client, type Conversation, type TimelineItem } from "rove-client";
 import { first, textsOf } from "../support/feeds.ts";
-import { PASSWORD, PATIENCE_MS, type Server, startCluster, temporaryDirectory } from "../support/index.ts";
+import { PASSWORD, TIMEOUT_MS, type Server, startCluster, temporaryDirectory } from "../support/index.ts";
 
-describe("the calls", { timeout: 2 * PATIENCE_MS }, () => {
+describe("the calls", { timeout: 2 * TIMEOUT_MS }, () => {
   const cleanUps: (() => unknown)[] = [];
   let server: Server;
   let accounts = 0;
@@ -23,7 +23,7 @@ describe("the calls", { timeout: 2 * PATIENCE_MS }, () => {
   const signUp = (store?: string) => Client.signUp(server.address, `user${++accounts}`, PASSWORD, { store }).then(kept);
   const item = async (chat: Conversation, accepts: (item: TimelineItem) => unknown) =>
     (await first(chat.timeline(), (items) => items.some(accepts))).find(accepts)!;
-  const call = (name: string, body: () => Promise<void>) => test(name, { timeout: PATIENCE_MS / 2 }, body);
+  const call = (name: string, body: () => Promise<void>) => test(name, { timeout: TIMEOUT_MS / 2 }, body);
 
   /** Returns two accounts, after the second has accepted the request of the first. */
   async function contacts() {
@@ -49,7 +49,7 @@ describe("the calls", { timeout: 2 * PATIENCE_MS }, () => {
     await mine.sendFiles([new File([new Uint8Array(2_000_000)], "boat.bin")], { caption: "a file" });
     await mine.send("a text");
     const nothing = { posts: 0, files: 0, bytes: 0, isEmpty: true };
-    assert.deepEqual([await alice.sendQueued(PATIENCE_MS), await alice.unsent()], [nothing, nothing]);
+    assert.deepEqual([await alice.sendQueued(TIMEOUT_MS), await alice.unsent()], [nothing, nothing]);
     await alice.close();
     for (const sent of ["a file", "a text"]) await item(theirs, ({ text }) => text === sent);
 

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { Client } from "rove-client";
 import { first, textsUntil } from "../support/feeds.ts";
-import { PASSWORD, PATIENCE_MS, Terminal, startCluster, startServer, temporaryDirectory } from "../support/index.ts";
+import { PASSWORD, TIMEOUT_MS, Terminal, startCluster, startServer, temporaryDirectory } from "../support/index.ts";
 
-const timeout = 2 * PATIENCE_MS;
+const timeout = 2 * TIMEOUT_MS;
 
 async function closedAfter(t: TestContext, opening: Promise<Client>): Promise<Client> {
   const client = await opening;

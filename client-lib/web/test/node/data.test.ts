@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Client } from "rove-client";
 import { first } from "../support/feeds.ts";
-import { PASSWORD, PATIENCE_MS, startServer } from "../support/index.ts";
+import { PASSWORD, TIMEOUT_MS, startServer } from "../support/index.ts";
 
-test("data, signals and the total arrive as values", { timeout: PATIENCE_MS }, async (t) => {
+test("data, signals and the total arrive as values", { timeout: TIMEOUT_MS }, async (t) => {
   const server = await startServer(t, { env: { ROVE_POLICY_SIGNALS: "true" } });
   const alice = await Client.signUp(server.address, "alice", PASSWORD);
   const bob = await Client.signUp(server.address, "bob", PASSWORD);

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { Client, type Consent, type Conversation, type Risk, configure } from "rove-client";
 import { first, textsUntil } from "../support/feeds.ts";
-import { PASSWORD, PATIENCE_MS, type Server, startServer, temporaryDirectory } from "../support/index.ts";
+import { PASSWORD, TIMEOUT_MS, type Server, startServer, temporaryDirectory } from "../support/index.ts";
 
-const timeout = 2 * PATIENCE_MS;
+const timeout = 2 * TIMEOUT_MS;
 
 async function closedAfter(t: TestContext, opening: Promise<Client>): Promise<Client> {
   const client = await opening;

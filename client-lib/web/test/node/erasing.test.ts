@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Client } from "rove-client";
 import { textsUntil } from "../support/feeds.ts";
-import { PASSWORD, PATIENCE_MS, startServer, temporaryDirectory, until } from "../support/index.ts";
+import { PASSWORD, TIMEOUT_MS, startServer, temporaryDirectory, until } from "../support/index.ts";
 
-test("erased texts leave the store of a running former member", { timeout: 3 * PATIENCE_MS }, async (t) => {
+test("erased texts leave the store of a running former member", { timeout: 3 * TIMEOUT_MS }, async (t) => {
   const [server, store] = [await startServer(t), temporaryDirectory()];
   const alice = await Client.signUp(server.address, "alice", PASSWORD);
   // The first secrets of a store also cause a new log, so they must be in an earlier run.
@@ -29,7 +29,7 @@ test("erased texts leave the store of a running former member", { timeout: 3 * P
   assert.deepEqual(stored(), ["quince"]);
 });
 
-test("a watched message follows its edit and its deletion", { timeout: 3 * PATIENCE_MS }, async (t) => {
+test("a watched message follows its edit and its deletion", { timeout: 3 * TIMEOUT_MS }, async (t) => {
   const server = await startServer(t);
   const alice = await Client.signUp(server.address, "alice", PASSWORD);
   t.after(() => alice.close());

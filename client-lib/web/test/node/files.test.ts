@@ -14,7 +14,7 @@ import * as files from "../support/files.ts";
 import * as support from "../support/index.ts";
 
 const { bytesOf, hostileFiles, itemWhere, jpegHeader, kindOf, pattern, postedItem, sha256Of } = files;
-const { PASSWORD, PATIENCE_MS, Terminal, temporaryDirectory, until } = support;
+const { PASSWORD, TIMEOUT_MS, Terminal, temporaryDirectory, until } = support;
 
 /** More than one piece of the vault, and of a download. */
 const LARGE = 1_300_000;
@@ -28,7 +28,7 @@ describe("files", () => {
     for (const cleanUp of cleanUps.reverse()) await cleanUp();
   });
 
-  const it = (name: string, body: () => Promise<void>) => test(name, { timeout: 2 * PATIENCE_MS }, body);
+  const it = (name: string, body: () => Promise<void>) => test(name, { timeout: 2 * TIMEOUT_MS }, body);
   const kept = (client: Client) => (cleanUps.push(() => client.close()), client);
   const signUp = (store?: string) => Client.signUp(server.address, `user${++accounts}`, PASSWORD, { store }).then(kept);
 

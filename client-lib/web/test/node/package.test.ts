@@ -4,7 +4,7 @@ import * as fs from "node:fs";
 import { join, resolve } from "node:path";
 import { test } from "node:test";
 import { promisify } from "node:util";
-import { PATIENCE_MS, Terminal, startServer, temporaryDirectory, until } from "../support/index.ts";
+import { TIMEOUT_MS, Terminal, startServer, temporaryDirectory, until } from "../support/index.ts";
 
 const run = promisify(execFile);
 
@@ -13,7 +13,7 @@ function exampleOf(path: string): string {
   return /```js\n(.*?)```/s.exec(fs.readFileSync(path, "utf8"))![1]!;
 }
 
-test("the packed package has types, and runs the guide's example", { timeout: 2 * PATIENCE_MS }, async (t) => {
+test("the packed package has types, and runs the guide's example", { timeout: 2 * TIMEOUT_MS }, async (t) => {
   const example = exampleOf("../../docs/sdk/javascript.md");
   assert.equal(exampleOf("README.md"), example);
   assert.equal(exampleOf("../../README.md"), example);
@@ -31,7 +31,7 @@ test("the packed package has types, and runs the guide's example", { timeout: 2 
   const code = example.replace("http://localhost:7683", server.url);
   fs.writeFileSync(join(cwd, "example.js"), code);
   // The process must end by itself when the client is closed.
-  const running = run(process.execPath, ["example.js"], { cwd, timeout: PATIENCE_MS });
+  const running = run(process.execPath, ["example.js"], { cwd, timeout: TIMEOUT_MS });
   await until("the example's message", async () => (await bob.texts("alice").catch(() => [])).length > 0);
   await bob.send("alice", "Hello Alice!");
   assert.match((await running).stdout, /Bob says: Hello Alice!/);

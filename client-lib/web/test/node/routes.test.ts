@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { Client } from "rove-client";
 import { until } from "../support/basics.ts";
 import { textsUntil } from "../support/feeds.ts";
-import { PASSWORD, PATIENCE_MS, startServer } from "../support/index.ts";
+import { PASSWORD, TIMEOUT_MS, startServer } from "../support/index.ts";
 
-test("the client replaces its connection after the machine has slept", { timeout: 2 * PATIENCE_MS }, async (t) => {
+test("the client replaces its connection after the machine has slept", { timeout: 2 * TIMEOUT_MS }, async (t) => {
   const server = await startServer(t);
   const alice = await Client.signUp(server.address, "alice", PASSWORD);
   t.after(() => alice.close());

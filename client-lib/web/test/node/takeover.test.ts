@@ -17,7 +17,7 @@ const SIGNED_IN = { account: 1, device: 2, device_secret: "A".repeat(43), access
 const io: Io = {
   carriers: ["websocket"],
   dial: () => new Promise(() => {}),
-  knock: () => Promise.reject(new Error("no network")),
+  probe: () => Promise.reject(new Error("no network")),
   http: async () => ({ status: 200, headers: new Headers(), body: Buffer.from(JSON.stringify(SIGNED_IN)) }),
 };
 

@@ -4,9 +4,9 @@ import { type TestContext, test } from "node:test";
 import { Client, type FetchToken } from "rove-client";
 import { Backend } from "../support/backend.ts";
 import { first, textsUntil } from "../support/feeds.ts";
-import { PATIENCE_MS, startServer, temporaryDirectory, until } from "../support/index.ts";
+import { TIMEOUT_MS, startServer, temporaryDirectory, until } from "../support/index.ts";
 
-const timeout = PATIENCE_MS;
+const timeout = TIMEOUT_MS;
 const noToken = () => assert.fail("no token is needed");
 const deviceOf = async (client: Client) => (await client.devices()).find(({ isThis }) => isThis)!.id;
 

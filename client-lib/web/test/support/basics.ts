@@ -4,7 +4,7 @@ import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
 /** How long a test waits for a condition: enough on a machine that compiles at the same time. */
-export const PATIENCE_MS = 60_000;
+export const TIMEOUT_MS = 60_000;
 
 export const PASSWORD = "correct horse battery staple";
 
@@ -33,7 +33,7 @@ export function temporaryDirectory(): string {
 
 /** Waits until `check` returns a truthy value, and returns it. */
 export async function until<T>(what: string, check: () => T | Promise<T>): Promise<NonNullable<Exclude<T, false>>> {
-  const deadline = performance.now() + PATIENCE_MS;
+  const deadline = performance.now() + TIMEOUT_MS;
   while (performance.now() < deadline) {
     const value = await check();
     if (value) return value as NonNullable<Exclude<T, false>>;

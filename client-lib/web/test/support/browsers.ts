@@ -1,7 +1,7 @@
 import { appendFileSync, existsSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import puppeteer, { type Browser } from "puppeteer-core";
-import { PATIENCE_MS, type Scope } from "./basics.ts";
+import { TIMEOUT_MS, type Scope } from "./basics.ts";
 
 export type BrowserName = "chromium" | "firefox";
 
@@ -63,7 +63,7 @@ export async function launch(scope: Scope, name: BrowserName, options: LaunchOpt
   const extraPrefsFirefox = { ...(downloads && saving), ...options.prefs };
   const browser = await puppeteer.launch({
     executablePath: find(name),
-    timeout: PATIENCE_MS,
+    timeout: TIMEOUT_MS,
     acceptInsecureCerts: !options.checksCertificates,
     ...(name === "chromium" ? { browser: "chrome", args } : { browser: "firefox", extraPrefsFirefox }),
   });

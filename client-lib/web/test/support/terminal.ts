@@ -1,6 +1,6 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
-import { PASSWORD, PATIENCE_MS, program, temporaryDirectory } from "./basics.ts";
+import { PASSWORD, TIMEOUT_MS, program, temporaryDirectory } from "./basics.ts";
 
 /** A device that uses `rove`, the terminal chat. */
 export class Terminal {
@@ -22,7 +22,7 @@ export class Terminal {
   /** Runs `rove` to its end, and returns its output. */
   async run(...words: string[]): Promise<string> {
     const env = { ...process.env, ROVE_PROFILE: this.#profile, ROVE_PASSWORD: PASSWORD };
-    return (await promisify(execFile)(program("rove"), words, { env, timeout: PATIENCE_MS })).stdout;
+    return (await promisify(execFile)(program("rove"), words, { env, timeout: TIMEOUT_MS })).stdout;
   }
 
   /** Sends a message to a handle or to `#TITLE`, and waits until the server has stored it. */

@@ -9,7 +9,7 @@ use std::task::{Context, Poll};
 use bytes::Bytes;
 use rove_client_core::api::{self, Api};
 use rove_client_core::client::{Action, Answer, CallId, Client as Core, Command, ConnectionId, Event, StreamId};
-use rove_client_core::connection::knock::{KNOCK_MS, KnockId};
+use rove_client_core::connection::probe::{PROBE_ANSWER_MS, ProbeId};
 use rove_client_core::error::{Error, Outage};
 use rove_client_core::files::TransferId;
 use rove_client_core::messages::timeline::ItemId;
@@ -46,7 +46,7 @@ type Ended<T> = std::result::Result<T, Error>;
 /// The origins to try, a path, the server's address, and a bearer token.
 pub(crate) type Target = (Vec<String>, String, String, String);
 
-/// The core of one log-in. Another log-in in the same store gets a new one.
+/// The core of one login. Another login in the same store gets a new one.
 pub(crate) struct Client {
     pub(crate) io: Rc<Io>,
     pub(crate) origin: Origin,
@@ -196,7 +196,7 @@ impl Client {
             "dialing" => Event::Dialing { connection: connection()? },
             "reached" => Event::Reached { connection: connection()? },
             "obstructed" => Event::Outage { connection: connection()?, outage: outage::seen(input.field("seen")) },
-            "knocked" => Event::KnockAnswered { id: KnockId(id("knock")?), node: input.get("node")? },
+            "probeAnswered" => Event::ProbeAnswered { id: ProbeId(id("probe")?), node: input.get("node")? },
             "connected" => Event::Connected { connection: connection()?, early: None },
             "lost" => Event::ConnectionLost {
                 connection: connection()?,
@@ -281,10 +281,12 @@ impl Client {
                 self.changed();
             }
             Action::Updated(_) | Action::ListUpdated | Action::PresenceUpdated => self.changed(),
-            Action::Knock { id, node, .. } => {
+            Action::Probe { id, node, .. } => {
                 let id = base + id.0;
                 let url = self.origin.of(&node);
-                return Some(record! { "type": "knock", "knock": id, "node": node, "origin": url, "waitMs": KNOCK_MS });
+                return Some(
+                    record! { "type": "probe", "probe": id, "node": node, "origin": url, "waitMs": PROBE_ANSWER_MS },
+                );
             }
             // Each connection and request names its pins.
             Action::Trust { .. } | Action::Note(_) => {}
@@ -330,13 +332,13 @@ impl Client {
     async fn http(self: &Rc<Self>, request: &HttpRequest) -> Ended<Bytes> {
         let random = u64::from_le_bytes(self.io.random());
         let mut route = self.core().route(request, vec![self.origin.node.clone()], random);
-        let patience = self.core().patience().after(self.http_time_outs.get());
+        let link_delay = self.core().link_delay().after(self.http_time_outs.get());
         // The platforms do not report the progress of an upload, so each byte adds 1 ms: 8 kbit/s.
         let upload_ms = request.body.as_ref().map_or(0, |body| body.len() as u64);
         let mut clearest: Option<Error> = None;
         while let Some(node) = route.nodes().first().cloned() {
             let hang_ms = route.hang_ms();
-            let silence_ms = patience.allow_ms(hang_ms.unwrap_or(HTTP_SILENCE_MS), HTTP_ROUND_TRIPS) + upload_ms;
+            let silence_ms = link_delay.allow_ms(hang_ms.unwrap_or(HTTP_SILENCE_MS), HTTP_ROUND_TRIPS) + upload_ms;
             let headers = record! {
                 "content-type": request.body.is_some().then_some(request.content_type()),
                 "idempotency-key": (request.method == "POST").then_some(&request.key),

@@ -8,7 +8,7 @@
 //! | `engine` | inputs, and the loop that runs all tasks |
 //! | `io` | actions, and the futures that wait for their results |
 //! | `value`, `encoding`, `failure`, `outage` | the values and the errors that cross the boundary |
-//! | `tabs` | which tab has which client; log-in and log-out |
+//! | `tabs` | which tab has which client; login and log-out |
 //! | `client`, `origin` | drives the client core, and names its server |
 //! | `encryption`, `random` | the difference of the two builds, and the random numbers of MLS |
 //! | `transfers` | the uploads of the core, and its other actions on files |

@@ -1,4 +1,4 @@
-//! Gives each tab its client, and replaces the client at a log-in or a log-out.
+//! Gives each tab its client, and replaces the client at a login or a log-out.
 //!
 //! A tab first attaches, or logs in. A call of a tab that has not done so fails with `interrupted`:
 //! the tab has used an earlier engine, and attaches again.
@@ -277,7 +277,7 @@ impl Tabs {
         Ok(client)
     }
 
-    /// Logs in. A refused log-in leaves the store of an earlier device as it is.
+    /// Logs in. A refused login leaves the store of an earlier device as it is.
     async fn enter(&self, log_in: LogIn<'_>, secret: Secret<'_>) -> Result<Rc<Client>> {
         let LogIn { server, checks_pins, emptying, .. } = log_in;
         let server = Origin::parse(server)?.server;
@@ -372,7 +372,7 @@ impl Tabs {
         }
     }
 
-    /// Ends the client, and empties the store. With a writer, the store is ready for a log-in.
+    /// Ends the client, and empties the store. With a writer, the store is ready for a login.
     async fn wipe(&self, writer: Option<WriterId>) -> Result<()> {
         self.end_client().await;
         self.io.act(files(record! { "type": "forgetFiles" }));

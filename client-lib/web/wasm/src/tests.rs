@@ -40,7 +40,7 @@ pub(crate) struct Host {
     last_call: u64,
     steps: u8,
     passed_ms: u64,
-    /// The URL and the time-out of each HTTP request.
+    /// The URL and the timeout of each HTTP request.
     requests: Vec<(String, u64)>,
     /// The failures of the next HTTP requests: a status, or none for a request that hangs.
     failures: VecDeque<Option<u64>>,
@@ -225,7 +225,7 @@ fn only_the_row_with_the_tokens_is_marked_as_secret() {
 
 #[test]
 fn a_log_in_goes_on_to_another_node() {
-    // Each request as its node, and whether it has the full time-out.
+    // Each request as its node, and whether it has the full timeout.
     let cases: [(&[Option<u64>], &[_]); 3] = [
         (&[None], &[('a', false), ('b', true)]),
         (&[Some(503)], &[('a', false), ('b', false)]),

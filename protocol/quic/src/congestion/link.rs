@@ -65,7 +65,7 @@ impl End {
         }
     }
 
-    /// Sends the packets that are due. Returns the time of the next arrival or time-out.
+    /// Sends the packets that are due. Returns the time of the next arrival or timeout.
     fn send(&mut self, link: Link, now: Instant) -> Option<Instant> {
         let connection = self.connection.as_mut()?;
         let mut packet = Vec::new();

@@ -52,15 +52,15 @@ pub struct Account {
     /// When the account was last online; 0 if this node does not know it, or if it is online now. A
     /// node forgets it at a restart.
     pub last_seen_ms: u64,
-    /// Missing unless the account is a user of a back end.
+    /// Missing unless the account is a user of a backend.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<AppUser>,
 }
 
-/// An account as its back end knows it.
+/// An account as its backend knows it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppUser {
-    /// The handle of the back end.
+    /// The handle of the backend.
     pub backend: String,
     pub id: String,
 }
@@ -365,7 +365,7 @@ async fn delete(
     Ok(Json(Deleted { erase_at_ms }))
 }
 
-/// Refuses to delete a back end with a check. Its erasure would end the check unnoticed.
+/// Refuses to delete a backend with a check. Its erasure would end the check unnoticed.
 pub(super) async fn must_have_no_check(api: &Api, account: AccountId, handle: &str) -> Result<(), Response> {
     let hooks = read(api, |directory| directory.hooks()).await?;
     if !hooks.iter().any(|hook| (hook.backend, hook.kind) == (account, HookKind::Check)) {

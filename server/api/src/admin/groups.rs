@@ -37,7 +37,7 @@ pub struct Group {
     encrypted: bool,
     /// Whether a new member sees earlier messages.
     shares_history: bool,
-    /// The handle of the back end's bot.
+    /// The handle of the backend's bot.
     backend: Option<String>,
     key: Option<String>,
     pub deleted: bool,

@@ -1,4 +1,4 @@
-//! The hooks of back ends, as operators manage them.
+//! The hooks of backends, as operators manage them.
 
 use std::fmt;
 

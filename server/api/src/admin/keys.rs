@@ -1,4 +1,4 @@
-//! The keys of back ends and of the admin API, as operators manage them.
+//! The keys of backends and of the admin API, as operators manage them.
 
 use std::fmt;
 

@@ -48,7 +48,7 @@ type Ticket = oneshot::Receiver<ConversationOutcome>;
 /// Work in progress. Boxed, because an idle stream has none.
 type Work<T> = Option<BoxFuture<'static, Result<T, ErrorCode>>>;
 
-/// The number of a question to the back end, and its result.
+/// The number of a question to the backend, and its result.
 type Judged = (u64, Result<Judgement, ErrorCode>);
 
 /// The open questions. `None` before the first one, because the set allocates.

@@ -44,7 +44,7 @@ pub(crate) async fn findable(
         Ok((backend, public))
     });
     let (backend, mut found) = control::directory(read.await)?;
-    // A back end also acts in conversations of which it is no member. A block must be able to end.
+    // A backend also acts in conversations of which it is no member. A block must be able to end.
     let is_known = |other: &AccountId| *other == account || Some(*other) == backend || hub.has_blocked(account, *other);
     found.extend(wanted.iter().copied().filter(is_known));
     let both = async move {

@@ -146,7 +146,7 @@ pub struct EdgeConfig {
     pub sessions: Option<Arc<SessionStore>>,
     /// The push service. `None` if the server sends no push notifications.
     pub push: Option<Arc<Push>>,
-    /// `None`: posts that need the verdict of a back end wait.
+    /// `None`: posts that need the verdict of a backend wait.
     pub checks: Option<Arc<Checks>>,
     /// `None`: every file is missing.
     pub uploads: Option<Arc<dyn Uploads>>,

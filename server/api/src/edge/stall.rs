@@ -1,6 +1,6 @@
-//! Limits how long QUIC's probe time-out holds back events after an outage of the client.
+//! Limits how long QUIC's probe timeout holds back events after an outage of the client.
 //!
-//! The time-out doubles with each unanswered probe. After a tunnel of 15 s, the next probe may be
+//! The timeout doubles with each unanswered probe. After a tunnel of 15 s, the next probe may be
 //! 10 s away, and a client that only listens sends nothing either. So while written data stays
 //! unacknowledged, the session sends a tiny datagram every second. Its acknowledgement makes QUIC
 //! repeat the lost data at once.
@@ -125,7 +125,7 @@ fn look(Watch { session, before, is_late, .. }: Watch) {
 }
 
 /// Counts the probes for unacknowledged data, and the challenges of new addresses. While the count
-/// stays the same, the probe time-out has not grown. A WebSocket has no count.
+/// stays the same, the probe timeout has not grown. A WebSocket has no count.
 pub(super) fn activity(session: &Session) -> Option<u64> {
     let frames = session.connection.quinn()?.stats().frame_tx;
     Some(frames.ping + frames.immediate_ack + frames.path_challenge)

@@ -44,7 +44,7 @@ pub struct ApiConfig {
     pub erase_after_days: u64,
     pub key_reset_needs_proof: bool,
     pub metrics: MetricsAccess,
-    /// Whether sign-ups, log-ins, refreshes, and the posts and requests of accounts are
+    /// Whether sign-ups, logins, refreshes, and the posts and requests of accounts are
     /// rate-limited.
     pub rate_limits: bool,
     pub hashes: HashLimits,

@@ -59,10 +59,10 @@ enum Outcome {
 /// Serves HTTP/3 connections until their clients close them. After a shutdown, clients get GOAWAY,
 /// and connections end when their requests are answered.
 pub fn h3_server(router: Router) -> ServeHttp {
-    Arc::new(move |connection, shutdown| Box::pin(serve_patiently(connection, router.clone(), shutdown, SEND)))
+    Arc::new(move |connection, shutdown| Box::pin(serve_with_timeout(connection, router.clone(), shutdown, SEND)))
 }
 
-async fn serve_patiently(
+async fn serve_with_timeout(
     connection: quinn::Connection,
     router: Router,
     shutdown: CancellationToken,

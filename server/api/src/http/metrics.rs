@@ -59,7 +59,7 @@ impl Metrics {
         registry.register("log_lines_dropped", help, rove_server_node::streams::DROPPED.clone());
         let requests = Family::default();
         registry.register("http_requests", "Requests to the HTTP API, by route and status", requests.clone());
-        // 1 ms to 8 s. A look-up takes less, a log-in behind a full queue of hashes more.
+        // 1 ms to 8 s. A look-up takes less, a login behind a full queue of hashes more.
         let duration = Histogram::new(exponential_buckets(0.001, 2.0, 14));
         registry.register_with_unit(
             "http_request_duration",
@@ -228,12 +228,12 @@ impl Collector for ClusterCollector {
     fn encode(&self, encoder: DescriptorEncoder<'_>) -> fmt::Result {
         let mut f = Figures(encoder);
         let (name, help) = Waiting::NODE_READY;
-        let is_sick = self.0.readiness().sickness.is_some();
-        f.gauge(name, help, u64::from(self.0.node().is_ready() && !is_sick))?;
+        let is_degraded = self.0.readiness().degradation.is_some();
+        f.gauge(name, help, u64::from(self.0.node().is_ready() && !is_degraded))?;
         f.gauge(
             "node_sick",
             "1 while the node is degraded: it is slow, and has given up its duties",
-            u64::from(is_sick),
+            u64::from(is_degraded),
         )?;
         health::encode(&mut f, &self.0.healths())?;
         f.gauge("node_draining", "1 while the node is draining", u64::from(self.0.leaving().is_draining()))?;

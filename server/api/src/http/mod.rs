@@ -1,4 +1,4 @@
-//! The HTTP API: accounts, devices, files, bots, back ends, notifications, discovery, health and
+//! The HTTP API: accounts, devices, files, bots, backends, notifications, discovery, health and
 //! metrics. Other paths are the files of the web chat (`web`).
 //!
 //! One [`router`] serves three transports:

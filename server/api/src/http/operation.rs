@@ -128,7 +128,7 @@ pub(super) async fn readyz(State(api): State<Api>) -> (StatusCode, Cow<'static, 
             format!("starting: {}\n", why_closed(api.node())).into()
         }
         Some(NotReady::Starting) => STARTING.into(),
-        Some(NotReady::Sick(sickness)) => format!("the node is sick: {}\n", nodes.describe(sickness)).into(),
+        Some(NotReady::Degraded(degradation)) => format!("the node is sick: {}\n", nodes.describe(degradation)).into(),
         Some(NotReady::NoLeader) => {
             let partitions: Vec<_> = api.node().unreachable().iter().map(ToString::to_string).collect();
             format!("no leader can be reached for partitions {}\n", partitions.join(", ")).into()

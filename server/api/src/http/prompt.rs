@@ -22,7 +22,7 @@ const LARGE: usize = 1_400;
 pub(super) fn tune(stream: &TcpStream) {
     let socket = SockRef::from(stream);
     _ = socket.set_tcp_notsent_lowat(UNSENT);
-    // With fewer than four packets in flight, the first six time-outs do not double.
+    // With fewer than four packets in flight, the first six timeouts do not double.
     _ = socket.set_tcp_thin_linear_timeouts(true);
 }
 

@@ -64,14 +64,14 @@ pub(super) struct ConnectionSlot(Arc<Inner>);
 struct Inner {
     places: TcpPlaces,
     address: IpAddr,
-    patience: SlotPatience,
+    timeouts: SlotTimeouts,
     state: Mutex<State>,
     changed: Notify,
 }
 
 /// Time limits for the client of a connection.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct SlotPatience {
+pub(super) struct SlotTimeouts {
     /// For reading a part of a stream.
     pub(super) unread: Duration,
     /// For the next request.
@@ -102,27 +102,27 @@ enum Verdict {
 }
 
 impl State {
-    fn verdict(&self, patience: SlotPatience) -> Verdict {
+    fn verdict(&self, timeouts: SlotTimeouts) -> Verdict {
         let now = Instant::now();
         if self.place.is_none() && self.streams.is_empty() {
             return Verdict::CloseSoon;
         }
         if !self.streams.is_empty() {
             let oldest = self.streams.iter().filter_map(|unread| *unread.lock()).min();
-            let due = oldest.unwrap_or(now).max(self.flow.advanced_at()) + patience.unread;
+            let due = oldest.unwrap_or(now).max(self.flow.advanced_at()) + timeouts.unread;
             return if due <= now { Verdict::Close } else { Verdict::CheckAt(due) };
         }
         if self.requests > 0 {
-            return Verdict::CheckAt(now + patience.idle);
+            return Verdict::CheckAt(now + timeouts.idle);
         }
-        let due = self.idle_since.max(self.flow.advanced_at()) + patience.idle;
+        let due = self.idle_since.max(self.flow.advanced_at()) + timeouts.idle;
         if due <= now { Verdict::Close } else { Verdict::CheckAt(due) }
     }
 }
 
 impl ConnectionSlot {
     /// Creates the slot of a connection from `address` that holds `place`, one of `places`.
-    pub(super) fn new(places: TcpPlaces, address: IpAddr, place: Place, patience: SlotPatience) -> Self {
+    pub(super) fn new(places: TcpPlaces, address: IpAddr, place: Place, timeouts: SlotTimeouts) -> Self {
         let state = State {
             place: Some(place),
             streams: Vec::new(),
@@ -130,7 +130,7 @@ impl ConnectionSlot {
             idle_since: Instant::now(),
             flow: Flow::new(),
         };
-        Self(Arc::new(Inner { places, address, patience, state: Mutex::new(state), changed: Notify::new() }))
+        Self(Arc::new(Inner { places, address, timeouts, state: Mutex::new(state), changed: Notify::new() }))
     }
 
     pub(super) fn flow(&self) -> Flow {
@@ -168,7 +168,7 @@ impl ConnectionSlot {
         loop {
             let mut changed = pin!(self.0.changed.notified());
             changed.as_mut().enable();
-            let verdict = self.0.state.lock().verdict(self.0.patience);
+            let verdict = self.0.state.lock().verdict(self.0.timeouts);
             match verdict {
                 Verdict::Close => return,
                 Verdict::CloseSoon => return tokio::time::sleep(LINGER).await,
@@ -234,15 +234,15 @@ mod tests {
 
     const LONG: Duration = Duration::from_secs(20);
 
-    fn slot(places: usize, patience: SlotPatience) -> (TcpPlaces, ConnectionSlot) {
+    fn slot(places: usize, timeouts: SlotTimeouts) -> (TcpPlaces, ConnectionSlot) {
         let address = IpAddr::from([192, 0, 2, 1]);
         let places = Places::new(Share { total: places, per_network: places, local: 0 });
         let places = TcpPlaces { places, refusals: Arc::default(), is_proxy: false };
         let place = places.enter(address).unwrap();
-        (places.clone(), ConnectionSlot::new(places, address, place, patience))
+        (places.clone(), ConnectionSlot::new(places, address, place, timeouts))
     }
 
-    const PATIENT: SlotPatience = SlotPatience { unread: LONG, idle: LONG };
+    const LONG_TIMEOUTS: SlotTimeouts = SlotTimeouts { unread: LONG, idle: LONG };
 
     #[test]
     fn a_proxy_gets_all_connections_but_not_the_reserve_of_loopback() {
@@ -256,7 +256,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_connection_frees_its_slot_while_it_has_streams() {
-        let (places, slot) = slot(1, PATIENT);
+        let (places, slot) = slot(1, LONG_TIMEOUTS);
         let free = || places.enter(IpAddr::from([192, 0, 2, 2])).is_some();
         let one = slot.stream(futures::stream::pending::<()>());
         let other = slot.stream(futures::stream::pending::<()>());
@@ -284,7 +284,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_connection_without_a_slot_after_its_streams_ends() {
-        let (places, slot) = slot(1, PATIENT);
+        let (places, slot) = slot(1, LONG_TIMEOUTS);
         let stream = slot.stream(futures::stream::pending::<()>());
         let _place = places.enter(IpAddr::from([192, 0, 2, 2])).unwrap();
         drop(stream);
@@ -293,7 +293,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_connection_whose_client_does_not_read_ends() {
-        let (_places, slot) = slot(1, SlotPatience { unread: Duration::from_millis(20), ..PATIENT });
+        let (_places, slot) = slot(1, SlotTimeouts { unread: Duration::from_millis(20), ..LONG_TIMEOUTS });
         let mut stream = Box::pin(slot.stream(futures::stream::repeat(())));
         stream.next().await;
         tokio::time::timeout(LONG, slot.lost()).await.expect("the connection must end");
@@ -302,7 +302,7 @@ mod tests {
     #[tokio::test]
     async fn a_connection_ends_if_there_is_no_request_for_long() {
         let idle = Duration::from_millis(50);
-        let (_places, slot) = slot(1, SlotPatience { idle, ..PATIENT });
+        let (_places, slot) = slot(1, SlotTimeouts { idle, ..LONG_TIMEOUTS });
         let request = slot.request();
         assert!(tokio::time::timeout(3 * idle, slot.lost()).await.is_err(), "the request is in progress");
         drop(request);

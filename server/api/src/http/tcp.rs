@@ -25,28 +25,28 @@ use tower::ServiceExt as _;
 
 use super::flow::{Flow, Metered};
 use super::proxied::TrustedProxies;
-use super::slot::{ConnectionSlot, SlotPatience, TcpPlaces};
+use super::slot::{ConnectionSlot, SlotTimeouts, TcpPlaces};
 use super::websocket::Upgrade;
 use super::{FIELDS, FIELDS_READ, LINGER};
 
 /// Time limits for clients.
 #[derive(Debug, Clone, Copy)]
-struct Patience {
+struct HttpTimeouts {
     /// For a TLS handshake, which takes two round trips.
     handshake: Duration,
     /// For the head of a request, and for the next request on an HTTP/1.1 connection.
     head: Duration,
     /// For a silent HTTP/2 connection. It then gets a ping, and is closed after [`PONG`].
     idle: Duration,
-    slot: SlotPatience,
+    slot: SlotTimeouts,
 }
 
-const PATIENCE: Patience = Patience {
+const TIMEOUTS: HttpTimeouts = HttpTimeouts {
     handshake: Duration::from_secs(10),
     head: Duration::from_secs(15),
     idle: Duration::from_secs(30),
     // Unread streams have the same limit with HTTP/3.
-    slot: SlotPatience { unread: SLOWEST.within, idle: super::IDLE },
+    slot: SlotTimeouts { unread: SLOWEST.within, idle: super::IDLE },
 };
 /// Time limit for the answer to a ping of HTTP/2. The ping may wait behind 100 KiB in the buffers
 /// of TLS and TCP, which take this long at the [`SLOWEST`] pace.
@@ -94,16 +94,16 @@ pub async fn serve_tcp(
     refusals: Arc<Refusals>,
     shutdown: CancellationToken,
 ) {
-    serve_patiently((listener, proxies), tls, router, refusals, shutdown, PATIENCE).await;
+    serve_with_timeouts((listener, proxies), tls, router, refusals, shutdown, TIMEOUTS).await;
 }
 
-async fn serve_patiently(
+async fn serve_with_timeouts(
     (listener, proxies): (TcpListener, TrustedProxies),
     tls: TcpTls,
     router: Router,
     refusals: Arc<Refusals>,
     shutdown: CancellationToken,
-    patience: Patience,
+    timeouts: HttpTimeouts,
 ) {
     let places = TcpPlaces::new(refusals);
     let mut connections = JoinSet::new();
@@ -136,13 +136,13 @@ async fn serve_patiently(
             let places = if proxies.forwards(peer.ip()) { places.of_proxy() } else { places };
             // Without a free place, the connection is closed at once.
             let Some(place) = places.enter(peer.ip()) else { return };
-            let slot = ConnectionSlot::new(places, peer.ip(), place, patience.slot);
-            let Some(stream) = handshake(stream, slot.flow(), peer, tls, patience, &shutdown).await else { return };
+            let slot = ConnectionSlot::new(places, peer.ip(), place, timeouts.slot);
+            let Some(stream) = handshake(stream, slot.flow(), peer, tls, timeouts, &shutdown).await else { return };
             tokio::select! {
                 // Otherwise hyper could fill a gap in its buffer, as if the client had read.
                 biased;
                 () = slot.lost() => tracing::debug!(%peer, "HTTP connection closed: idle, unread or no free place"),
-                () = serve(stream, peer, router, patience, slot.clone(), shutdown) => {}
+                () = serve(stream, peer, router, timeouts, slot.clone(), shutdown) => {}
             }
         });
     }
@@ -158,7 +158,7 @@ async fn handshake(
     flow: Flow,
     peer: SocketAddr,
     tls: TcpTls,
-    patience: Patience,
+    timeouts: HttpTimeouts,
     shutdown: &CancellationToken,
 ) -> Option<Stream> {
     // Responses are written in one piece, so waiting for more would only delay them. A socket that
@@ -182,7 +182,7 @@ async fn handshake(
     });
     let done = tokio::select! {
         () = shutdown.cancelled() => return None,
-        done = overtime::within(patience.handshake, peer.ip(), accepted) => done,
+        done = overtime::within(timeouts.handshake, peer.ip(), accepted) => done,
     };
     match done {
         Some(Ok(stream)) => return Some(stream),
@@ -196,7 +196,7 @@ async fn serve(
     stream: Stream,
     peer: SocketAddr,
     router: Router,
-    patience: Patience,
+    timeouts: HttpTimeouts,
     slot: ConnectionSlot,
     shutdown: CancellationToken,
 ) {
@@ -215,7 +215,7 @@ async fn serve(
     let h2 = matches!(&stream, Either::Left(tls) if tls.get_ref().1.alpn_protocol() == Some(b"h2"));
     let stream = TokioIo::new(stream);
     let result = if h2 {
-        let mut connection = pin!(http2(patience).serve_connection(stream, service));
+        let mut connection = pin!(http2(timeouts).serve_connection(stream, service));
         tokio::select! {
             result = connection.as_mut() => result,
             () = shutdown.cancelled() => {
@@ -224,7 +224,7 @@ async fn serve(
             }
         }
     } else {
-        let mut connection = http1(patience).serve_connection(stream, service);
+        let mut connection = http1(timeouts).serve_connection(stream, service);
         let result = tokio::select! {
             result = poll_fn(|context| connection.poll_without_shutdown(context)) => result,
             () = shutdown.cancelled() => {
@@ -261,18 +261,18 @@ async fn close(mut stream: Stream) {
     let _ = tokio::time::timeout(LINGER, closed).await;
 }
 
-fn http1(patience: Patience) -> http1::Builder {
+fn http1(timeouts: HttpTimeouts) -> http1::Builder {
     let mut builder = http1::Builder::new();
     builder
         .timer(TokioTimer::new())
-        .header_read_timeout(patience.head)
+        .header_read_timeout(timeouts.head)
         .max_headers(FIELD_COUNT)
         .max_buf_size(FIELDS_READ as usize)
         .half_close(false);
     builder
 }
 
-fn http2(patience: Patience) -> http2::Builder<TokioExecutor> {
+fn http2(timeouts: HttpTimeouts) -> http2::Builder<TokioExecutor> {
     let mut builder = http2::Builder::new(TokioExecutor::new());
     builder
         .timer(TokioTimer::new())
@@ -281,7 +281,7 @@ fn http2(patience: Patience) -> http2::Builder<TokioExecutor> {
         .initial_connection_window_size(2 * WINDOW)
         .max_send_buf_size(SEND_BUFFER)
         .max_header_list_size(FIELDS_READ)
-        .keep_alive_interval(patience.idle)
+        .keep_alive_interval(timeouts.idle)
         .keep_alive_timeout(PONG);
     builder
 }
@@ -309,7 +309,7 @@ mod tests {
     }
 
     impl Server {
-        async fn start(router: Router, patience: Patience) -> Self {
+        async fn start(router: Router, timeouts: HttpTimeouts) -> Self {
             let dir = tempfile::tempdir().unwrap();
             let cert = dir.path().join("cert.pem");
             let key = dir.path().join("key.pem");
@@ -328,13 +328,13 @@ mod tests {
             let shutdown = CancellationToken::new();
             let served = Served::new(identity);
             let server_tls = TcpTls { config: served.tcp().unwrap().into(), optional_on_loopback: false };
-            let task = tokio::spawn(serve_patiently(
+            let task = tokio::spawn(serve_with_timeouts(
                 (listener, TrustedProxies::default()),
                 server_tls,
                 router,
                 Arc::default(),
                 shutdown.clone(),
-                patience,
+                timeouts,
             ));
             Self { address, served, tls: tls.into(), shutdown, task }
         }
@@ -348,7 +348,7 @@ mod tests {
 
     #[tokio::test]
     async fn new_connections_get_the_new_certificate() {
-        let server = Server::start(Router::new().route("/", get(|| async { "here" })), PATIENCE).await;
+        let server = Server::start(Router::new().route("/", get(|| async { "here" })), TIMEOUTS).await;
         let mut before = server.connect().await;
         let dir = tempfile::tempdir().unwrap();
         let cert = dir.path().join("cert.pem");
@@ -384,7 +384,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_request_without_tls_is_told_to_use_it() {
-        let server = Server::start(checked(), PATIENCE).await;
+        let server = Server::start(checked(), TIMEOUTS).await;
         let mut plain = TcpStream::connect(server.address).await.unwrap();
         plain.write_all(b"GET / HTTP/1.1\r\nhost: localhost\r\n\r\n").await.unwrap();
         assert_eq!(rest(&mut plain).await, NEEDS_TLS);
@@ -393,12 +393,12 @@ mod tests {
     #[tokio::test]
     async fn silent_and_slow_clients_are_disconnected() {
         let short = Duration::from_millis(50);
-        let patience = Patience { handshake: short, head: short, idle: short, slot: PATIENCE.slot };
-        let server = Server::start(Router::new(), patience).await;
+        let timeouts = HttpTimeouts { handshake: short, head: short, idle: short, slot: TIMEOUTS.slot };
+        let server = Server::start(Router::new(), timeouts).await;
         let mut no_handshake = TcpStream::connect(server.address).await.unwrap();
         assert_eq!(rest(&mut no_handshake).await, "");
         // With such a short limit, the handshake itself could time out.
-        let server = Server::start(Router::new(), Patience { handshake: LONG, ..patience }).await;
+        let server = Server::start(Router::new(), HttpTimeouts { handshake: LONG, ..timeouts }).await;
         let mut silent = server.connect().await;
         assert_eq!(rest(&mut silent).await, "");
         let mut slow = server.connect().await;
@@ -417,7 +417,7 @@ mod tests {
             proceed_there.notified().await;
             "done"
         });
-        let server = Server::start(Router::new().route("/slow", slow), PATIENCE).await;
+        let server = Server::start(Router::new().route("/slow", slow), TIMEOUTS).await;
         let mut idle = server.connect().await;
         let mut busy = server.connect().await;
         busy.write_all(b"GET /slow HTTP/1.1\r\nhost: localhost\r\n\r\n").await.unwrap();
@@ -451,9 +451,9 @@ mod tests {
             });
             Body::from_stream(slot.stream(events))
         });
-        let patience =
-            Patience { slot: SlotPatience { unread: Duration::from_millis(100), ..PATIENCE.slot }, ..PATIENCE };
-        let mut server = Server::start(Router::new().route("/", endless), patience).await;
+        let timeouts =
+            HttpTimeouts { slot: SlotTimeouts { unread: Duration::from_millis(100), ..TIMEOUTS.slot }, ..TIMEOUTS };
+        let mut server = Server::start(Router::new().route("/", endless), timeouts).await;
         let mut silent = server.connect().await;
         silent.write_all(b"GET / HTTP/1.1\r\nhost: localhost\r\n\r\n").await.unwrap();
         tokio::time::timeout(LONG, ended.notified()).await.expect("HTTP/1.1: the stream ends");
@@ -487,7 +487,7 @@ mod tests {
 
     #[tokio::test]
     async fn fields_larger_than_the_limit_are_refused() {
-        let server = Server::start(checked(), PATIENCE).await;
+        let server = Server::start(checked(), TIMEOUTS).await;
         let field = |bytes: u32| format!("x: {}\r\n", "x".repeat(bytes as usize));
         let answer = http1_answer(&server, &field(2 * FIELDS), b"").await;
         assert!(answer.starts_with("HTTP/1.1 431") && answer.contains("LimitExceeded"), "{answer}");
@@ -500,7 +500,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_large_body_is_refused_whether_it_is_declared_announced_or_sent() {
-        let server = Server::start(checked(), PATIENCE).await;
+        let server = Server::start(checked(), TIMEOUTS).await;
         let declared = "content-length: 4000000\r\n";
         for (fields, body) in [
             (declared.to_owned(), Vec::new()),
@@ -514,7 +514,7 @@ mod tests {
 
     #[tokio::test]
     async fn http_2_refuses_large_fields_and_bodies_with_the_same_errors() {
-        let mut server = Server::start(checked(), PATIENCE).await;
+        let mut server = Server::start(checked(), TIMEOUTS).await;
         Arc::make_mut(&mut server.tls).alpn_protocols = vec![b"h2".to_vec()];
         let stream = TokioIo::new(server.connect().await);
         let (mut sender, connection) =

@@ -484,7 +484,7 @@ async fn the_openapi_document_matches_the_routes() {
 #[tokio::test]
 async fn guessing_does_not_lock_out_a_network_that_only_the_directory_knows() {
     let server = Server::limited(true).await;
-    // A sign-up records its network only in the directory, as a log-in at another node does.
+    // A sign-up records its network only in the directory, as a login at another node does.
     server.sign_up("alice").await;
     for network in 0..=255 {
         _ = server.api.0.limits.attempt([10, 0, network, 1].into(), "alice", server.node.now_ms());

@@ -6,7 +6,7 @@
 //!
 //! So a restore compares both sides, and replaces the directory's outbox with a gate for each
 //! difference. The restored node delivers these gates like any others. If the sides disagree about
-//! access, the side that denies it wins. About the check of a back end the directory wins, because
+//! access, the side that denies it wins. About the check of a backend the directory wins, because
 //! only the directory has the address.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,6 +1,6 @@
 //! Decides whether a node is ready for clients. Health checks, reports and metrics all ask here.
 
-use super::duties::Sickness;
+use super::duties::Degradation;
 
 /// The state of a node, as far as its readiness depends on it.
 #[derive(Debug, Clone, Copy, Default)]
@@ -11,8 +11,8 @@ pub struct Facts {
     pub is_disk_low: bool,
     /// Whether the node has caught up since its start, and its cluster is open.
     pub has_started: bool,
-    /// See [`Decision::sickness`](super::duties::Decision::sickness).
-    pub sickness: Option<Sickness>,
+    /// See [`Decision::degradation`](super::duties::Decision::degradation).
+    pub degradation: Option<Degradation>,
     /// Whether every partition accepts commands.
     pub reaches_leaders: bool,
     /// Whether this program cannot apply an entry.
@@ -25,7 +25,7 @@ pub enum NotReady {
     Restoring,
     DiskLow,
     Starting,
-    Sick(Sickness),
+    Degraded(Degradation),
     NoLeader,
 }
 
@@ -38,8 +38,8 @@ impl Facts {
             Some(NotReady::DiskLow)
         } else if !self.has_started {
             Some(NotReady::Starting)
-        } else if let Some(sickness) = self.sickness {
-            Some(NotReady::Sick(sickness))
+        } else if let Some(degradation) = self.degradation {
+            Some(NotReady::Degraded(degradation))
         } else {
             (!self.reaches_leaders).then_some(NotReady::NoLeader)
         }

@@ -1,9 +1,9 @@
 //! Derives the timeouts between nodes from measured delays.
 //!
 //! Each timeout has a fixed part, which is enough on a LAN, and grows with the round trips and the
-//! pauses that the nodes measure. Every delay has a limit here, so that one sick node cannot make
-//! the others slow to elect a leader. The disk of another node counts only if every majority needs
-//! it.
+//! pauses that the nodes measure. Every delay has a limit here, so that one degraded node cannot
+//! make the others slow to elect a leader. The disk of another node counts only if every majority
+//! needs it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sick_link_or_disk_lengthens_the_timeout_only_up_to_a_limit() {
+    fn a_degraded_link_or_disk_lengthens_the_timeout_only_up_to_a_limit() {
         assert_eq!(timing([1, 900, 0], 0), (1_150, 0));
         assert_eq!(timing([60_000, 60_000, 0], 0).0, 1_150);
         assert_eq!(timing([0, 0, 0], 60_000), (4_150, 0));

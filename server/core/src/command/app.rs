@@ -1,4 +1,4 @@
-//! The commands with which a back end controls its conversations.
+//! The commands with which a backend controls its conversations.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,7 @@ pub enum AppChange {
     /// Makes all changes or none. The outcome is `Conversation` if the group is new, and otherwise
     /// `Done`. The key of a deleted group gets a new one, with another id.
     Put(Box<AppGroup>),
-    /// Deletes a message of any member, unless it is erased already. The back end need not be a
+    /// Deletes a message of any member, unless it is erased already. The backend need not be a
     /// member. The outcome is `Done`.
     DeleteMessage { conversation: ConversationId, seq: Seq },
     /// Like `Put`, and changes the backend's oversight of the group.
@@ -58,7 +58,7 @@ pub struct AppGroup {
     /// If false, a group that is missing or deleted gets `NotFound`.
     pub may_create: bool,
     pub settings: Vec<RowField>,
-    /// [`Role::None`] removes a member. Only the back end is an owner.
+    /// [`Role::None`] removes a member. Only the backend is an owner.
     pub members: Vec<(AccountId, Role)>,
 }
 

@@ -1,4 +1,4 @@
-//! The verdict of a back end about a post, as it travels in the log.
+//! The verdict of a backend about a post, as it travels in the log.
 
 use serde::{Deserialize, Serialize};
 
@@ -8,7 +8,7 @@ use super::ConversationCommand;
 pub enum Verdict {
     Allowed,
     Refused,
-    /// The back end was not asked, because the post is a repeat or its author may not post. If the
+    /// The backend was not asked, because the post is a repeat or its author may not post. If the
     /// log disagrees, the number of the post stays free.
     Unasked,
 }
@@ -25,7 +25,7 @@ impl PostCheck {
 }
 
 impl ConversationCommand {
-    /// Returns the command of a post, with or without files, as one that its back end has allowed.
+    /// Returns the command of a post, with or without files, as one that its backend has allowed.
     #[must_use]
     pub fn allowed(self) -> Self {
         Self::Checked { check: PostCheck::ALLOWED, command: Box::new(self) }

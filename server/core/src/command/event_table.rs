@@ -1,4 +1,4 @@
-//! The commands for the event table of a back end.
+//! The commands for the event table of a backend.
 
 use rove_protocol::ids::MessageId;
 use serde::{Deserialize, Serialize};
@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 /// A row of an event table. The default lies before the first row.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Position {
-    /// 1, 2, 3, … for each back end and partition, without gaps.
+    /// 1, 2, 3, … for each backend and partition, without gaps.
     pub number: u64,
     /// The id of the event. It shows whether older data has given the number to another event.
     pub id: MessageId,

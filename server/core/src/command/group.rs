@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub enum GroupChange {
     /// Ends the group for ever, and takes the first step of its erasure.
     Delete {
-        /// The author of the last event: a back end, or 0 for an operator.
+        /// The author of the last event: a backend, or 0 for an operator.
         by: AccountId,
     },
     /// Takes the next step of the erasure of a deleted group.
@@ -16,7 +16,7 @@ pub enum GroupChange {
     /// Makes an account an owner. Fails with `Forbidden` if it would enter an encrypted group.
     TakeOver {
         owner: AccountId,
-        /// Those of them that are owners or admins become members, except the group's back end.
+        /// Those of them that are owners or admins become members, except the group's backend.
         demoted: Vec<AccountId>,
     },
 }

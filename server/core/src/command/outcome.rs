@@ -123,7 +123,7 @@ pub enum Effect {
         conversation: ConversationId,
         files: Vec<FileHash>,
     },
-    /// The event table of a back end has a new row.
+    /// The event table of a backend has a new row.
     EventListed {
         backend: AccountId,
     },

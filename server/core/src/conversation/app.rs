@@ -1,7 +1,7 @@
-//! Applies the commands of a back end.
+//! Applies the commands of a backend.
 //!
-//! A group with a key is an ordinary group that the back end owns. Its members get no invitations.
-//! No command here reads the other conversations of the back end.
+//! A group with a key is an ordinary group that the backend owns. Its members get no invitations.
+//! No command here reads the other conversations of the backend.
 
 use std::collections::BTreeSet;
 
@@ -23,7 +23,7 @@ use crate::store::StateRead;
 const SETTINGS: [Setting; 5] = [Setting::Title, Setting::Topic, Setting::Data, Setting::History, Setting::Keep];
 
 impl ConversationRow {
-    /// Returns whether the account is the back end that has created this group.
+    /// Returns whether the account is the backend that has created this group.
     pub(super) fn is_controlled_by(&self, account: AccountId) -> bool {
         self.backend() == Some(account) && self.app_key().is_some()
     }
@@ -57,11 +57,11 @@ fn plan(
     Ok((values, made))
 }
 
-/// Turns the request of a back end into changes of members, settings and messages.
+/// Turns the request of a backend into changes of members, settings and messages.
 pub(crate) struct AppGroups<'t, 'a, S> {
     tx: &'t mut Transaction<'a, S>,
     rosters: &'t mut RosterNumbers,
-    /// The back end of the user whose command may create a conversation.
+    /// The backend of the user whose command may create a conversation.
     creates_for: Option<AccountId>,
 }
 

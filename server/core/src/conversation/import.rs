@@ -93,7 +93,7 @@ pub(crate) struct Importer<'t, 'a, S> {
     writers: &'t mut Writers,
     rosters: &'t mut RosterNumbers,
     terms: PostTerms,
-    /// The back end of the user whose command may create a conversation.
+    /// The backend of the user whose command may create a conversation.
     creates_for: Option<AccountId>,
 }
 

@@ -131,7 +131,7 @@ pub(crate) fn membership_range(partition: PartitionId, account: AccountId) -> (V
     (from, to)
 }
 
-/// Returns the key which records that a conversation belongs to a back end.
+/// Returns the key which records that a conversation belongs to a backend.
 pub(crate) fn of_backend(partition: PartitionId, backend: AccountId, id: ConversationId) -> Vec<u8> {
     key(partition, table::OF_BACKEND, &[&backend.0.to_be_bytes(), &id.0])
 }

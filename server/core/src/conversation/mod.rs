@@ -9,7 +9,7 @@
 //!
 //! | part | subject |
 //! |---|---|
-//! | `app`, `import` | the commands of back ends, and history from other systems |
+//! | `app`, `import` | the commands of backends, and history from other systems |
 //! | `posts` | the numbers, checks and effects of posts |
 //! | `membership` | conversations, members, consent, links and settings |
 //! | `erasure` | deleted, replaced, expired and purged texts, and their journal |

@@ -1,6 +1,6 @@
-//! The rows and commands for back ends.
+//! The rows and commands for backends.
 //!
-//! A *back end* is the server of an app. Its account is a bot, which has keys, users and hooks.
+//! A *backend* is the server of an app. Its account is a bot, which has keys, users and hooks.
 
 use std::fmt;
 use std::str::FromStr;
@@ -12,9 +12,9 @@ use serde::{Deserialize, Serialize};
 use super::handle::Handle;
 use super::rows::Digest;
 
-/// Limit of the keys of one back end: a few services, each with a second key during a rotation.
+/// Limit of the keys of one backend: a few services, each with a second key during a rotation.
 pub const KEYS: usize = 32;
-/// Limit of the hooks of all back ends. Every node keeps them in memory.
+/// Limit of the hooks of all backends. Every node keeps them in memory.
 pub const HOOKS: usize = 64;
 
 /// A right of a key. The order is that of the bits on disk.
@@ -137,12 +137,12 @@ impl AppKeyRow {
     }
 }
 
-/// An account that belongs to a back end. The row goes when the account is erased.
+/// An account that belongs to a backend. The row goes when the account is erased.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AppUserRow {
     pub account: AccountId,
     pub backend: AccountId,
-    /// The app's own id, which is unique within the back end.
+    /// The app's own id, which is unique within the backend.
     pub id: String,
 }
 
@@ -154,7 +154,7 @@ pub enum HookKind {
     Check,
 }
 
-/// An address at which the cluster calls a back end.
+/// An address at which the cluster calls a backend.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HookRow {
     pub backend: AccountId,
@@ -190,7 +190,7 @@ impl HookRow {
     }
 }
 
-/// A change of a back end. The outcome is `Done` or `Gated`, or `NotFound` if the account is no bot
+/// A change of a backend. The outcome is `Done` or `Gated`, or `NotFound` if the account is no bot
 /// or the object is not its own.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BackendChange {
@@ -212,7 +212,7 @@ pub enum BackendChange {
         handle: Handle,
         name: Option<String>,
         /// The link of the same id at the server's OpenID provider. If its account belongs to no
-        /// back end, that account becomes the user.
+        /// backend, that account becomes the user.
         identity: Option<Digest>,
     },
     /// The proposer has stored the file on a majority.

@@ -198,7 +198,7 @@ pub enum DirectoryCommand {
         /// `None`: the quota of all accounts.
         quota: Option<u64>,
     },
-    /// Revokes all devices of an account, and plans its erasure. A log-in or
+    /// Revokes all devices of an account, and plans its erasure. A login or
     /// [`DirectoryCommand::RestoreAccount`] cancels the erasure. The outcomes are those of
     /// [`DirectoryCommand::ChangePassword`].
     DeleteAccount {
@@ -250,9 +250,9 @@ pub enum DirectoryCommand {
     /// Takes a key package of each of the `devices` that belongs to one of the `members`. The
     /// outcome is [`DirectoryOutcome::Claimed`].
     ClaimKeys { actor: Actor, members: Vec<AccountId>, devices: Vec<DeviceId> },
-    /// Changes the keys, users or hooks of a back end.
+    /// Changes the keys, users or hooks of a backend.
     Backend { backend: AccountId, change: BackendChange },
-    /// Adds a device with a one-time code from a back end. The outcomes are those of
+    /// Adds a device with a one-time code from a backend. The outcomes are those of
     /// [`DirectoryCommand::AddDevice`].
     LogInCode {
         code: Digest,
@@ -448,7 +448,7 @@ pub enum DirectoryOutcome {
         claimed_ms: u64,
         keys: Vec<(DeviceId, Bytes)>,
     },
-    /// A back end has a new user.
+    /// A backend has a new user.
     Created,
     /// The tokens of the command are valid, the refresh token with this seal.
     Exchanged(Seal),
@@ -476,7 +476,7 @@ pub enum DirectoryEffect {
         old: Option<FileRef>,
         new: Option<FileRef>,
     },
-    /// A back end has set or removed a hook.
+    /// A backend has set or removed a hook.
     HooksChanged,
     PolicyChanged,
     OutboxGrew,

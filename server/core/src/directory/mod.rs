@@ -56,7 +56,7 @@ pub use rows::{
 pub use store::{DirectoryRead, DirectoryStore, DirectoryTx, Visitor};
 
 /// How long a used refresh token may be used again because the reply was lost, in milliseconds. One
-/// minute: the longest time-out of a client's request, a retry and a margin.
+/// minute: the longest timeout of a client's request, a retry and a margin.
 pub const REFRESH_GRACE_MS: u64 = 60_000;
 /// How long an idempotency key is remembered, in milliseconds. One day: longer than any client
 /// retries a request.

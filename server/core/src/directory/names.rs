@@ -58,7 +58,7 @@ pub fn entries(row: &AccountRow) -> BTreeSet<Vec<u8>> {
     of_words.chain([position(shown, &id)]).collect()
 }
 
-/// Lists an account that has got a device, unless it is listed or is the user of a back end.
+/// Lists an account that has got a device, unless it is listed or is the user of a backend.
 pub(super) fn add(tx: &mut (impl DirectoryTx + ?Sized), account: AccountId) -> Result<(), DirectoryError> {
     if !NAME_ENTRIES_BY_ACCOUNT.at(account).list(tx)?.is_empty() || tx.app_user_of(account)?.is_some() {
         return Ok(());

@@ -214,7 +214,7 @@ pub enum CodePurpose {
     Reset,
     /// Creates an account while sign-up needs an invitation.
     Invitation,
-    /// Adds a device to an account. The back end of the account has issued it.
+    /// Adds a device to an account. The backend of the account has issued it.
     LogIn,
     /// An [identity](super::identities) that the owner has linked. It is not used up.
     Identity,

@@ -255,12 +255,12 @@ pub trait DirectoryRead {
         Ok(tables::KEY_PACKAGES.at(device).at(slot).get(self)?.map(|row| row.bytes.into()))
     }
 
-    /// Returns the key of a back end, even if it has expired.
+    /// Returns the key of a backend, even if it has expired.
     fn app_key(&self, key: &Digest) -> Result<Option<AppKeyRow>, DirectoryError> {
         tables::APP_KEYS.at(*key).get(self)
     }
 
-    /// Returns the keys of a back end, by ascending digest.
+    /// Returns the keys of a backend, by ascending digest.
     fn app_keys(&self, backend: AccountId) -> Result<Vec<AppKeyRow>, DirectoryError> {
         tables::APP_KEYS_BY_BACKEND.at(backend).list(self)
     }
@@ -278,7 +278,7 @@ pub trait DirectoryRead {
         tables::APP_USERS_BY_ID.at(backend).after(after.into()).limit(limit).list(self)
     }
 
-    /// Returns the hooks of all back ends, by back end and kind.
+    /// Returns the hooks of all backends, by backend and kind.
     fn hooks(&self) -> Result<Vec<HookRow>, DirectoryError> {
         tables::HOOKS.list(self)
     }

@@ -1,4 +1,4 @@
-//! The position of a back end in all partitions. The back end stores it, and any node can go on.
+//! The position of a backend in all partitions. The backend stores it, and any node can go on.
 
 use rove_protocol::ids::PartitionId;
 use xxhash_rust::xxh3::xxh3_64;
@@ -10,7 +10,7 @@ use crate::conversation::event_table::{EventTable, Listed};
 use crate::store::StateRead;
 use crate::versioned;
 
-/// Back ends store cursors, so later releases must read this format.
+/// Backends store cursors, so later releases must read this format.
 const VERSION: u8 = 1;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,7 +52,7 @@ impl Cursor {
         bytes
     }
 
-    /// Returns `None` if the bytes are damaged, or from another back end or cluster.
+    /// Returns `None` if the bytes are damaged, or from another backend or cluster.
     pub fn decode(bytes: &[u8], reader: Reader, partitions: u16) -> Option<Self> {
         let (bytes, _) = bytes.split_last_chunk().filter(|(bytes, sum)| **sum == checksum(reader, bytes))?;
         let (restored_ms, positions): (u64, Vec<Position>) = versioned::decode(VERSION, bytes).ok()?;

@@ -1,11 +1,11 @@
-//! Finds out whether a back end has lost events.
+//! Finds out whether a backend has lost events.
 
 use rove_protocol::ids::AccountId;
 
 use crate::command::event_table::Position;
 use crate::directory::{DirectoryError, DirectoryRead, RestoreRow};
 
-/// A back end, and the history of the cluster in which it reads. Neither changes while a node runs.
+/// A backend, and the history of the cluster in which it reads. Neither changes while a node runs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Reader {
     pub backend: AccountId,
@@ -26,10 +26,10 @@ impl Reader {
     }
 }
 
-/// A break in the events of a back end.
+/// A break in the events of a backend.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Gap {
-    /// These rows were removed before the back end got them.
+    /// These rows were removed before the backend got them.
     Expired { after: Position, up_to: Position },
     /// A restore has undone the events after its backup.
     Restored(RestoreRow),

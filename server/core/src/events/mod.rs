@@ -1,4 +1,4 @@
-//! Decides which events a back end gets next, with a [`Cursor`] or by its [`Webhook`].
+//! Decides which events a backend gets next, with a [`Cursor`] or by its [`Webhook`].
 //!
 //! Both read the [event tables](crate::conversation::event_table), and report a [`Gap`] before
 //! they pass a lost event.

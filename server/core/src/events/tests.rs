@@ -21,7 +21,7 @@ use crate::store::{MemoryStore, StateStore as _};
 
 const READER: Reader = Reader { backend: AccountId(70), created_ms: 5, restore: None };
 const RESTORE: RestoreRow = RestoreRow { restored_ms: 9, backup_ms: 7 };
-/// The groups up to this one belong to the reader, the next to another back end, the last to none.
+/// The groups up to this one belong to the reader, the next to another backend, the last to none.
 const OWN: u8 = 3;
 
 fn group(number: u8) -> ConversationId {

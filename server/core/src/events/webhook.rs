@@ -1,4 +1,4 @@
-//! Decides what the leader of a partition sends to the webhook of a back end, and when.
+//! Decides what the leader of a partition sends to the webhook of a backend, and when.
 //!
 //! The *main lane* sends the events of the table in order. If the receiver does not accept a single
 //! event, its conversation gets a lane of its own, which retries while the main lane goes on. That

@@ -32,7 +32,7 @@ pub enum HandoverError {
 
 impl Partition {
     /// Starts to hand over the leadership to node `to`. The handover is complete when
-    /// [`Partition::leadership`] names that node. If it takes longer than an election time-out,
+    /// [`Partition::leadership`] names that node. If it takes longer than an election timeout,
     /// this node continues to lead. New commands wait in their queues, and none is lost.
     ///
     /// # Errors

@@ -166,7 +166,7 @@ impl Partition {
     }
 
     /// Returns whether commands are accepted. They are rejected when there has been no leader for
-    /// several election time-outs, and while this replica applies nothing.
+    /// several election timeouts, and while this replica applies nothing.
     pub fn is_open(&self) -> bool {
         !self.has_given_up && !self.is_restoring() && !self.is_halted()
     }

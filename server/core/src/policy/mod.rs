@@ -63,7 +63,7 @@ impl Action {
     }
 
     /// Returns the action in a change of a profile. A status counts, because other users read it
-    /// and no back end checks it. It can always be removed.
+    /// and no backend checks it. It can always be removed.
     pub fn of_profile(change: &SetProfile) -> Option<Self> {
         let has_status = change.status.as_ref().is_some_and(|status| !status.text.is_empty());
         (change.name.is_some() || has_status).then_some(Self::EditProfile)

@@ -33,7 +33,7 @@ pub fn rebuild_of(member: GroupMember) -> u32 {
     u32::try_from(member >> NODE_BITS).unwrap_or(u32::MAX)
 }
 
-/// Ticks between two heartbeats: two heartbeats in the shortest election time-out. More would not
+/// Ticks between two heartbeats: two heartbeats in the shortest election timeout. More would not
 /// be safer, because the transport resends a lost packet within a round trip. Heartbeats are nearly
 /// all the work of an idle node, which sends those of all groups in one packet.
 pub(crate) const HEARTBEAT_TICKS: usize = 2;

@@ -31,7 +31,7 @@
 //! and returns a [`ReplicaError`] instead of a panic. It is then quarantined: it does not vote any
 //! more.
 //!
-//! Only one thing is not deterministic: the crate draws random election time-outs. A simulation
+//! Only one thing is not deterministic: the crate draws random election timeouts. A simulation
 //! sets [`ReplicaConfig::election_ticks`] to a range of one value.
 
 mod config;

@@ -151,7 +151,7 @@ impl<T> ConversationStream<T> {
             }
             ConversationUp::Post(post) => self.posts.push(&post, body, host),
             ConversationUp::Mark(mark) => self.mark(&mark, host),
-            ConversationUp::WatchStreamed(wish) => self.streamed = wish.watch.then(StreamedReader::default),
+            ConversationUp::WatchStreamed(request) => self.streamed = request.watch.then(StreamedReader::default),
             ConversationUp::StopStreamed(stop) => {
                 if self.member.role.may_post() && self.member.gets_events() {
                     host.stop_streamed(stop.writer);

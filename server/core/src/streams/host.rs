@@ -62,10 +62,10 @@ pub trait Host {
     /// Asks the voters for files. The result goes to `files_checked`.
     fn check_files(&mut self, files: Vec<FileRef>);
 
-    /// Returns whether the check of a back end is on, as far as this node knows.
+    /// Returns whether the check of a backend is on, as far as this node knows.
     fn has_check(&self, backend: AccountId) -> bool;
 
-    /// Asks a back end about a post. The results go to `judged` with their numbers, in any order.
+    /// Asks a backend about a post. The results go to `judged` with their numbers, in any order.
     fn ask(&mut self, number: u64, question: Question);
 
     fn propose(&mut self, command: &ConversationCommand) -> Result<Self::Ticket, ErrorCode>;

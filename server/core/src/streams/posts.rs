@@ -1,8 +1,8 @@
 //! The posts of a conversation stream that wait for their outcomes, and the answers to them.
 //!
 //! Posts must reach the log in the order of their numbers. So while the voters are asked for the
-//! files of a post, or a back end for its verdict, the later posts of its stream are held back.
-//! Other streams are not affected. The questions to a back end overlap.
+//! files of a post, or a backend for its verdict, the later posts of its stream are held back.
+//! Other streams are not affected. The questions to a backend overlap.
 
 use std::collections::VecDeque;
 
@@ -16,7 +16,7 @@ use super::{Host, QuotaClass, Refusal};
 use crate::command::{Actor, ConversationCommand, ConversationOutcome, FileCheck, RefusedOutcome};
 use crate::conversation::check::{Judgement, Question, needs_verdict};
 
-/// Limit of the open questions of a stream. A full outbox takes eight round trips to the back end.
+/// Limit of the open questions of a stream. A full outbox takes eight round trips to the backend.
 pub const OPEN_QUESTIONS: usize = 8;
 
 /// The outcome of a post in the log, or why it has none.
@@ -127,7 +127,7 @@ impl<T> Posts<T> {
         }
     }
 
-    /// Asks the back end about the oldest posts without a verdict.
+    /// Asks the backend about the oldest posts without a verdict.
     fn ask(&mut self, host: &mut impl Host) {
         let waits = self.held.iter_mut().filter_map(|(_, post)| Some(&mut post.as_mut().ok()?.wait));
         for wait in waits.filter(|wait| matches!(wait, Wait::Place(_) | Wait::Verdict(_))).take(OPEN_QUESTIONS) {

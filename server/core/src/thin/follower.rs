@@ -14,7 +14,7 @@ use super::{Body, Part, Written};
 
 /// Ticks that a due result may be late on a LAN: 300 ms, about an election. The wait doubles with
 /// each source that does not answer, so that a slow network still works.
-const PATIENCE: Backoff<u32> = Backoff::new(6, 48);
+const TIMEOUT: Backoff<u32> = Backoff::new(6, 48);
 /// Ticks between two messages that keep an idle stream open.
 const KEEP_OPEN: u32 = 20;
 /// Ticks after which the replica tries the leader again: 10 s.
@@ -167,8 +167,8 @@ impl Follower {
         let is_due = group.committed > after;
         stream.ticks += 1;
         stream.late = if is_due && !is_full { stream.late + 1 } else { 0 };
-        let patience = PATIENCE.delay(u32::try_from(self.failures).unwrap_or(u32::MAX));
-        if stream.late > patience + group.extra_ticks {
+        let timeout = TIMEOUT.delay(u32::try_from(self.failures).unwrap_or(u32::MAX));
+        if stream.late > timeout + group.extra_ticks {
             self.end(true);
         } else if !is_due && stream.ticks >= RETURN_AFTER && group.leader.is_some_and(|leader| leader != stream.source)
         {

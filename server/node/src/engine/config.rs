@@ -97,7 +97,7 @@ impl NodeConfig {
             keep_result_bytes: KEPT_RESULT_BYTES,
             trusts_clock: false,
             erase_within: EraseWithin::default(),
-            // Long enough to finish any queue on a working disk, and short enough for the time-out
+            // Long enough to finish any queue on a working disk, and short enough for the timeout
             // of a service manager.
             drain: Duration::from_secs(5),
             applies: ApplyVersions::THIS,

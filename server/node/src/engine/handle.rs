@@ -199,7 +199,7 @@ impl Node {
         self.0.shared.apply_version.subscribe()
     }
 
-    /// Subscribes to the hooks of all back ends, as of the last directory entry applied here.
+    /// Subscribes to the hooks of all backends, as of the last directory entry applied here.
     pub fn hooks(&self) -> watch::Receiver<Vec<HookRow>> {
         self.0.shared.hooks.subscribe()
     }
@@ -360,7 +360,7 @@ impl Node {
         self.0.shared.leaders.subscribe()
     }
 
-    /// Subscribes to new rows in the event table of a back end, in one partition or in all.
+    /// Subscribes to new rows in the event table of a backend, in one partition or in all.
     pub fn listed_events(&self, backend: AccountId, partition: Option<PartitionId>) -> watch::Receiver<()> {
         self.0.shared.listeners.subscribe((backend, partition))
     }

@@ -18,7 +18,7 @@ pub(super) struct HandoverRequest {
     pub(super) done: oneshot::Sender<Result<(), HandoverError>>,
 }
 
-/// The time limit of a handover. Raft gives up after an election time-out, and a loaded machine may
+/// The time limit of a handover. Raft gives up after an election timeout, and a loaded machine may
 /// notice that late.
 const TIME_LIMIT: Duration = Duration::from_secs(5);
 

@@ -1,4 +1,4 @@
-//! Wakes the readers of the event tables of back ends.
+//! Wakes the readers of the event tables of backends.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,7 @@ use rove_core::command::Effect;
 use rove_protocol::ids::{AccountId, PartitionId};
 use tokio::sync::watch::{Receiver, Sender};
 
-/// A back end, and one partition or all.
+/// A backend, and one partition or all.
 type Subject = (AccountId, Option<PartitionId>);
 
 /// Has at most one entry for each open request and each task of a webhook.

@@ -30,7 +30,7 @@ const ALICE: Actor = Actor { account: AccountId(1), device: DeviceId(1) };
 const BOB: AccountId = AccountId(2);
 
 /// The time limit of each step, for a slow machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn config(dir: &Path) -> NodeConfig {
     // Enough cores for several threads that apply entries.
@@ -93,7 +93,7 @@ async fn answered(node: &Node, id: ConversationId, command: &ConversationCommand
             }
         }
     };
-    tokio::time::timeout(PATIENCE, retrying).await.expect("the command is not answered")
+    tokio::time::timeout(TIMEOUT, retrying).await.expect("the command is not answered")
 }
 
 async fn posted(node: &Node, id: ConversationId, actor: Actor, writer: u8, number: u64) -> Seq {

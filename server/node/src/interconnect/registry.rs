@@ -249,9 +249,9 @@ pub const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 pub const KEEP_ALIVE: Duration = Duration::from_secs(1);
 /// The assumed round trip before the first measurement. Within a cluster it is shorter.
 pub const INITIAL_RTT: Duration = Duration::from_millis(50);
-/// Time-out of the QUIC handshake.
+/// Timeout of the QUIC handshake.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
-/// Time-out of `Hello`, for both sides. Longer than [`CONNECT_TIMEOUT`]: a node answers a duplicate
+/// Timeout of `Hello`, for both sides. Longer than [`CONNECT_TIMEOUT`]: a node answers a duplicate
 /// connection only after its own dial has ended.
 pub const HELLO_TIMEOUT: Duration = Duration::from_secs(5);
 pub const CALL_TIMEOUT: Duration = Duration::from_secs(5);

@@ -28,7 +28,7 @@ use super::registry::{self, CloseCode, FrameType, StreamType};
 
 /// Below all other streams.
 const PRIORITY: i32 = -1;
-/// Time-out of each step, for both sides. 60 s: a slow disk may need that long to flush a large
+/// Timeout of each step, for both sides. 60 s: a slow disk may need that long to flush a large
 /// store.
 const STEP: std::time::Duration = std::time::Duration::from_secs(60);
 

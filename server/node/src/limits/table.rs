@@ -64,17 +64,17 @@ pub const SEARCHING_ACCOUNTS: usize = 128;
 /// searches through a million messages.
 pub(crate) const SEARCH_MS: Rate = Rate { burst: 60_000, every_ms: 4 };
 
-/// Failed log-ins from one network. An office behind one address does not reach the limit.
+/// Failed logins from one network. An office behind one address does not reach the limit.
 pub const FAILED_LOG_INS: Rate = Rate { burst: 30, every_ms: 4_000 };
-/// Failed log-ins from one network to one account: enough to remember the right password.
+/// Failed logins from one network to one account: enough to remember the right password.
 pub const FAILED_LOG_INS_OF_PAIR: Rate = Rate { burst: 8, every_ms: 60_000 };
-/// Failed log-ins from unknown networks to one account: 2,900 a day guess no good password.
+/// Failed logins from unknown networks to one account: 2,900 a day guess no good password.
 pub const FAILED_LOG_INS_TO_ACCOUNT: Rate = Rate { burst: 60, every_ms: 30_000 };
-/// Successful log-ins to one account from one prefix. Each adds a device, whose row stays for ever.
+/// Successful logins to one account from one prefix. Each adds a device, whose row stays for ever.
 /// Devices stay logged in, so even a test of an app needs fewer than 288 a day.
 pub const LOG_INS: Rate = Rate { burst: 30, every_ms: 300_000 };
 pub const SIGN_UPS: Rate = Rate { burst: 10, every_ms: 60_000 };
-/// Failed log-ins and sign-ups from one prefix: four times those of a network. A single customer
+/// Failed logins and sign-ups from one prefix: four times those of a network. A single customer
 /// can have a /48 with 65,536 networks.
 pub const FAILED_LOG_INS_OF_PREFIX: Rate = Rate { burst: 120, every_ms: 1_000 };
 pub const SIGN_UPS_OF_PREFIX: Rate = Rate { burst: 40, every_ms: 15_000 };
@@ -104,7 +104,7 @@ pub(crate) const SEALED_KIB_OVER_QUOTA: Rate = Rate { burst: 4_096, every_ms: 10
 pub(crate) const REPORTED_BYTES: u64 = 16 * 1_024;
 /// Requests of an account on control streams. An app that starts sends a few dozen.
 pub const CALLS: Rate = Rate { burst: 300, every_ms: 50 };
-/// Requests of a back end, in place of the limits of an account. With five requests for each
+/// Requests of a backend, in place of the limits of an account. With five requests for each
 /// conversation, one node admits 17 million conversations a day.
 pub(crate) const APP_REQUESTS: Rate = Rate { burst: 10_000, every_ms: 1 };
 /// Pieces of streamed messages for each token of [`APP_REQUESTS`], in a bucket of their own: 20,000

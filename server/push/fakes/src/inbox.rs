@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 /// The time after which a waiting test fails.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A queue of accepted messages, for tests.
 #[derive(Debug)]
@@ -33,10 +33,10 @@ impl<T> Inbox<T> {
     /// # Panics
     /// After 30 s.
     pub async fn next(&self) -> T {
-        tokio::time::timeout(PATIENCE, self.arrived()).await.expect("a push arrives within 30 s")
+        tokio::time::timeout(TIMEOUT, self.arrived()).await.expect("a push arrives within 30 s")
     }
 
-    /// Waits for the next push without a time-out.
+    /// Waits for the next push without a timeout.
     pub async fn arrived(&self) -> T {
         loop {
             if let Some(item) = self.items.lock().pop_front() {

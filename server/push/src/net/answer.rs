@@ -9,7 +9,7 @@ use hyper::body::Incoming;
 
 /// The part of a push service's body that is read. Error messages and access tokens are shorter.
 const MAX_BODY: usize = 8 * 1_024;
-/// Time-out for the whole body: 5 s.
+/// Timeout for the whole body: 5 s.
 const BODY_TIME: Duration = Duration::from_secs(5);
 
 /// Status, headers, and the start of the body.

@@ -21,7 +21,7 @@ use super::https::{self, Https, Unanswered};
 use super::{Connector, Failure, Reach, late};
 use crate::endpoint::Endpoint;
 
-/// Time-out for the response headers, including a new connection: 10 s. Push services respond
+/// Timeout for the response headers, including a new connection: 10 s. Push services respond
 /// within 1 s.
 const HEAD_TIME: Duration = Duration::from_secs(10);
 /// Hosts in the pool: 256. There are about ten large push services; the others are self-hosted.

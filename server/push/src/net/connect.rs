@@ -32,17 +32,17 @@ use super::tunnel::{Tcp, authority, port_of};
 use super::{Allowed, Failure, Hop, Proxy};
 use crate::endpoint::Endpoint;
 
-/// Time-out of a DNS lookup: 5 s, one attempt of the system's resolver. The lookup itself may run
+/// Timeout of a DNS lookup: 5 s, one attempt of the system's resolver. The lookup itself may run
 /// longer, see [`LOOKUPS`].
 const LOOKUP_TIME: Duration = Duration::from_secs(5);
-/// Time-out of a connection, with its lookup and its TLS handshake: 9 s. The addresses of one IP
+/// Timeout of a connection, with its lookup and its TLS handshake: 9 s. The addresses of one IP
 /// version share it, so each gets 3 s or more. A lost SYN is repeated after 1 s.
 const CONNECT_TIME: Duration = Duration::from_secs(9);
 /// Addresses tried for each name and IP version: 3. Some hosts have one address that is down.
 const ADDRESSES: usize = 3;
 /// Limit of concurrent DNS lookups of names that were resolved before, and the same limit for other
 /// names. Together they use 64 of the runtime's 512 blocking threads. A lookup occupies its thread
-/// even after its time-out.
+/// even after its timeout.
 const LOOKUPS: usize = 32;
 /// Limit of names that are remembered as resolved: 4,096, some 200 KB. If there are more, all are
 /// forgotten.
@@ -219,7 +219,7 @@ impl Connector {
         let lookups = if self.found.lock().contains(&host) { &self.lookups } else { &self.first_lookups };
         let looking = async {
             let place = lookups.clone().acquire_owned().await;
-            // The permit is released when the lookup ends, not when its time-out expires.
+            // The permit is released when the lookup ends, not when its timeout expires.
             tokio::task::spawn_blocking(move || {
                 let _place = place;
                 (&*host, 0).to_socket_addrs().map(Iterator::collect)

@@ -94,7 +94,7 @@ impl Proxy {
     }
 
     /// Checks that the port of the proxy is open.
-    pub async fn knock(&self) -> Result<(), String> {
+    pub async fn probe(&self) -> Result<(), String> {
         Hop::new(self.address.clone(), None, Hop::SETTING).connect().await.map(drop)
     }
 
@@ -140,7 +140,7 @@ fn escape_credentials(url: &str) -> String {
     format!("{scheme}://{}@{place}", percent_encode(credentials.as_bytes(), ESCAPED))
 }
 
-/// Returns the text of a time-out, with the proxy that may have caused it.
+/// Returns the text of a timeout, with the proxy that may have caused it.
 pub(crate) fn late(url: &Uri, text: &str) -> String {
     match Proxy::hop_to(url) {
         Some(hop) if hop.is_setting() => format!("{text}, through {hop}"),

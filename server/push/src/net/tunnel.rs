@@ -16,7 +16,7 @@ use tower::Service as _;
 
 use super::failure::{AnyError, cause};
 
-/// Time-out of each step of a check: 4 s. The proxy is near, and a lost SYN is repeated twice.
+/// Timeout of each step of a check: 4 s. The proxy is near, and a lost SYN is repeated twice.
 const CHECK_TIME: Duration = Duration::from_secs(4);
 
 pub(super) type Tcp = TokioIo<TcpStream>;

@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// The upper bounds of the buckets of [`Counters::times`], in milliseconds, up to the time-out of
+/// The upper bounds of the buckets of [`Counters::times`], in milliseconds, up to the timeout of
 /// an attempt.
 pub const TIMES_MS: [u64; 10] = [10, 25, 50, 100, 250, 500, 1_000, 2_500, 10_000, 30_000];
 

@@ -39,7 +39,7 @@ pub struct Limits {
     /// Response time from which a host counts as slow: 5 s, ten times that of usual push services.
     /// A slow host gets one request at a time until it responds faster.
     pub slow: Duration,
-    /// Time-out of an attempt: 30 s, the time-outs of two requests, as for a token and a push.
+    /// Timeout of an attempt: 30 s, the timeouts of two requests, as for a token and a push.
     pub attempt: Duration,
     /// The first delay of a retry or a pause: 1 s. It doubles each time, up to 60 s.
     pub first_retry: Duration,

@@ -1,4 +1,4 @@
-//! Asks a back end for its verdict about a post. [`rove_core::conversation::check`] has the rules.
+//! Asks a backend for its verdict about a post. [`rove_core::conversation::check`] has the rules.
 //!
 //! `on_failure` covers only the failures of a call. A post for which this node makes no call,
 //! because of a limit or a setting, always waits.
@@ -31,7 +31,7 @@ pub use exchange::{CheckAnswer, CheckRequest};
 
 /// Time limit of a call, with its connection. The sender waits meanwhile.
 const ANSWER_WITHIN: Duration = Duration::from_millis(1_500);
-/// The shortest time between two equal warnings about one back end.
+/// The shortest time between two equal warnings about one backend.
 const WARN_EVERY: Duration = Duration::from_secs(10);
 
 pub struct Checks {

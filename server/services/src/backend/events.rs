@@ -19,7 +19,7 @@ use serde_json::value::{RawValue, to_raw_value};
 use super::event_types::{EventFilter, EventType};
 use super::json::{AppEvent, People, accounts_in, accounts_in_report};
 
-/// How often a leader looks for expired rows: two reads for each back end and partition.
+/// How often a leader looks for expired rows: two reads for each backend and partition.
 const TRIM_EVERY: Duration = Duration::from_secs(2);
 
 #[derive(Debug, thiserror::Error)]

@@ -1,4 +1,4 @@
-//! Calls the hooks of back ends. The directory has their addresses, encrypted with the push key.
+//! Calls the hooks of backends. The directory has their addresses, encrypted with the push key.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The JSON of people, messages and events, as a back end gets it. Every field is always present.
+//! The JSON of people, messages and events, as a backend gets it. Every field is always present.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -21,7 +21,7 @@ use super::event_types::EventType;
 use super::file_id::FileId;
 use crate::readable::{self, DescribedFile, fields};
 
-/// The ids that one back end has for some accounts.
+/// The ids that one backend has for some accounts.
 pub struct People {
     backend: AccountId,
     devices: Vec<DeviceId>,
@@ -54,7 +54,7 @@ impl People {
         Ok(())
     }
 
-    /// Returns `None` unless the account is a user of this back end.
+    /// Returns `None` unless the account is a user of this backend.
     pub fn user(&self, account: AccountId) -> Option<String> {
         self.users.get(&account)?.clone()
     }
@@ -74,7 +74,7 @@ impl People {
         EventMember { user: self.user(account), account: account.to_string(), role }
     }
 
-    /// Returns whether the back end has caused an event, also in the name of a user.
+    /// Returns whether the backend has caused an event, also in the name of a user.
     pub fn is_backend(&self, event: &Event) -> bool {
         event.author == self.backend || self.devices.contains(&event.device)
     }
@@ -358,7 +358,7 @@ impl AppEvent {
 }
 
 /// Returns custom data verbatim, or `None` if it is invalid. Users may have written it, and a value
-/// that stops the parser of a back end would hold up all later events.
+/// that stops the parser of a backend would hold up all later events.
 fn data(bytes: &[u8]) -> Option<Box<RawValue>> {
     let json = std::str::from_utf8(bytes).ok()?;
     CustomData::new("data".to_owned(), json.to_owned()).checked().ok()?;

@@ -1,4 +1,4 @@
-//! The services that call the back ends of apps.
+//! The services that call the backends of apps.
 
 pub mod check;
 pub mod event_types;

@@ -1,4 +1,4 @@
-//! Sends events to the webhooks of back ends.
+//! Sends events to the webhooks of backends.
 //!
 //! The leader of a partition has one task for each webhook, with one call in flight. The task
 //! stores its progress in the log, and the next leader continues there. So events may be repeated,

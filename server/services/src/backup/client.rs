@@ -19,8 +19,8 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::time::timeout;
 use tokio_util::task::AbortOnDropHandle;
 
-use super::patience::{Patience, may_pass};
 use super::quota::full_answer;
+use super::retry_policy::{RetryPolicy, may_pass};
 use super::store::{Found, Items, Store};
 use super::{BackupError, kill};
 use crate::config::{BucketSection, directory_of};
@@ -54,7 +54,7 @@ pub(super) struct Client {
     url: String,
     /// `None` for a bucket.
     dir: Option<PathBuf>,
-    patience: Patience,
+    retry_policy: RetryPolicy,
     runtime: &'static Runtime,
     puts: RefCell<VecDeque<Task<()>>>,
     opened: Instant,
@@ -69,7 +69,7 @@ fn if_found<T>(result: object_store::Result<T>) -> object_store::Result<Option<T
 
 impl Client {
     /// Creates the client, without a request.
-    pub(super) fn open(destination: &BucketSection, patience: Patience) -> Result<Self, BackupError> {
+    pub(super) fn open(destination: &BucketSection, retry_policy: RetryPolicy) -> Result<Self, BackupError> {
         let url = destination.url.trim_end_matches('/').to_owned();
         let dir = directory_of(&destination.url);
         let wrong = |advice: String| BackupError::Url { url: url.clone(), advice };
@@ -87,7 +87,7 @@ impl Client {
         };
         let runtime =
             RUNTIME.as_ref().map_err(|error| BackupError::Store { url: url.clone(), why: error.to_string() })?;
-        Ok(Self { objects, prefix, url, dir, patience, runtime, puts: RefCell::default(), opened: Instant::now() })
+        Ok(Self { objects, prefix, url, dir, retry_policy, runtime, puts: RefCell::default(), opened: Instant::now() })
     }
 
     fn path(&self, name: &str) -> Path {
@@ -114,19 +114,20 @@ impl Client {
         request: impl Fn(Arc<dyn ObjectStore>, Path) -> F + Send + Sync + 'static,
     ) -> Task<T> {
         let objects = self.objects.clone();
-        let patience = self.patience.clone();
+        let retry_policy = self.retry_policy.clone();
         let passing = self.passing();
         AbortOnDropHandle::new(self.runtime.spawn(async move {
             let attempt = |limit| {
                 let answer = timeout(limit, request(objects.clone(), path.clone()));
                 async { answer.await.ok() }
             };
-            patience.repeat(passing, attempt).await
+            retry_policy.repeat(passing, attempt).await
         }))
     }
 
     fn wait<T>(&self, work: impl Future<Output = Answer<T>>) -> Result<T, BackupError> {
-        let answer = self.runtime.block_on(self.patience.stop.run_until_cancelled(work)).ok_or(BackupError::Stopped)?;
+        let answer =
+            self.runtime.block_on(self.retry_policy.stop.run_until_cancelled(work)).ok_or(BackupError::Stopped)?;
         answer.ok_or_else(|| BackupError::silent(self.url()))?.map_err(|error| {
             let causes = iter::successors(Some(&error as &dyn Error), |error| (*error).source());
             let mut kinds = causes.filter_map(|cause| Some(cause.downcast_ref::<io::Error>()?.kind()));
@@ -206,7 +207,7 @@ impl Store for Client {
 
     fn list(&self, folder: &str, visit: &mut dyn FnMut(&str)) -> Result<(), BackupError> {
         let visit = &RefCell::new(visit);
-        self.wait(self.patience.repeat(self.passing(), |limit| async move {
+        self.wait(self.retry_policy.repeat(self.passing(), |limit| async move {
             let mut objects = self.objects.list(Some(&self.path(folder)));
             while let Some(object) = timeout(limit, objects.next()).await.ok()? {
                 match object {

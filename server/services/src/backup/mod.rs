@@ -13,8 +13,8 @@
 //! - `restore` fills a new directory, the `target`. `settings` carries the configuration there,
 //!   and `founding` what several restored nodes share.
 //! - `repository` reads and writes objects and manifests, with the encryption of `key`, in a
-//!   `store`. `client` is the real store, and `patience` repeats its requests. `quota` recognises a
-//!   full bucket.
+//!   `store`. `client` is the real store, and `retry_policy` repeats its requests. `quota`
+//!   recognises a full bucket.
 //!
 //! Only `service` is asynchronous. All other functions block.
 
@@ -32,11 +32,11 @@ mod memory;
 #[cfg(test)]
 mod model;
 mod ownership;
-mod patience;
 mod prune;
 mod quota;
 mod repository;
 mod restore;
+mod retry_policy;
 mod rules;
 mod service;
 mod settings;
@@ -55,9 +55,9 @@ pub use journal::JournalUse;
 pub use key::Key;
 pub use memory::Remembered;
 pub use ownership::Claimant;
-pub use patience::Patience;
 pub use repository::Repository;
 pub use restore::{Restored, restore};
+pub use retry_policy::RetryPolicy;
 pub use service::Backups;
 pub use settings::{Placement, RESTORED_CA_KEY};
 pub use source::back_up_stopped;

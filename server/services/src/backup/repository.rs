@@ -19,7 +19,7 @@ use super::client::Client;
 use super::key::{Key, ObjectId};
 use super::manifest::{FORMAT, Listed, Manifest, pieces};
 use super::store::{JOURNAL, Store};
-use super::{BackupError, Patience};
+use super::{BackupError, RetryPolicy};
 use crate::config::{BackupSection, BucketSection, directory_of, portable};
 
 const HEADER: &str = "rove-backup.json";
@@ -134,31 +134,31 @@ pub(super) fn name_of(id: ObjectId) -> String {
 
 impl Repository {
     /// Opens a repository, and checks its format and the key.
-    pub fn open(destination: &BucketSection, key: Key, patience: Patience) -> Result<Self, BackupError> {
-        let repository = Self { store: Box::new(Client::open(destination, patience)?), key };
+    pub fn open(destination: &BucketSection, key: Key, retry_policy: RetryPolicy) -> Result<Self, BackupError> {
+        let repository = Self { store: Box::new(Client::open(destination, retry_policy)?), key };
         repository.header()?;
         Ok(repository)
     }
 
     /// Opens the repository of a node's configuration.
-    pub fn of(section: &BackupSection, patience: Patience) -> Result<Self, BackupError> {
-        Self::open(&section.destination(), Key::read(&section.key_file)?, patience)
+    pub fn of(section: &BackupSection, retry_policy: RetryPolicy) -> Result<Self, BackupError> {
+        Self::open(&section.destination(), Key::read(&section.key_file)?, retry_policy)
     }
 
     /// Like [`Repository::of`], without a request.
-    pub(super) fn unchecked(section: &BackupSection, patience: Patience) -> Result<Self, BackupError> {
+    pub(super) fn unchecked(section: &BackupSection, retry_policy: RetryPolicy) -> Result<Self, BackupError> {
         Ok(Self {
             key: Key::read(&section.key_file)?,
-            store: Box::new(Client::open(&section.destination(), patience)?),
+            store: Box::new(Client::open(&section.destination(), retry_policy)?),
         })
     }
 
     /// Opens a place that is empty, or that has the backups of `key`. Writes nothing there.
-    pub fn prepare(destination: &BucketSection, key: Key, patience: Patience) -> Result<Self, BackupError> {
+    pub fn prepare(destination: &BucketSection, key: Key, retry_policy: RetryPolicy) -> Result<Self, BackupError> {
         if let Some(dir) = directory_of(&destination.url).filter(|dir| !dir.exists()) {
             fs::create_dir_all(&dir).map_err(BackupError::file(&dir))?;
         }
-        let repository = Self { store: Box::new(Client::open(destination, patience)?), key };
+        let repository = Self { store: Box::new(Client::open(destination, retry_policy)?), key };
         let url = repository.url();
         match repository.header() {
             Ok(_) => {}
@@ -347,7 +347,7 @@ mod tests {
         let repository = Repository::prepare(
             &destination,
             Key::generate(),
-            Patience::short(tokio_util::sync::CancellationToken::new()),
+            RetryPolicy::short(tokio_util::sync::CancellationToken::new()),
         )
         .unwrap();
         let key = repository.key.fingerprint();

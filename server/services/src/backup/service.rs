@@ -19,7 +19,7 @@ use super::journal::{JournalState, JournalWriter};
 use super::repository::Repository;
 use super::source::Source;
 use super::write::{Request, back_up};
-use super::{BackupError, BackupStatus, Claimant, Patience, Progress, Remembered, Summary, cutters};
+use super::{BackupError, BackupStatus, Claimant, Progress, Remembered, RetryPolicy, Summary, cutters};
 use crate::cluster::Nodes;
 use crate::config::{BackupSection, Config};
 use crate::media::Media;
@@ -270,10 +270,10 @@ impl Backups {
         loop {
             if let Some(section) = self.section() {
                 let this = self.clone();
-                let patience = Patience::short(stop.clone());
+                let retry_policy = RetryPolicy::short(stop.clone());
                 // The backups themselves report the errors of the store.
                 _ = blocking(stop, move || {
-                    let repository = Repository::unchecked(&section, patience)?;
+                    let repository = Repository::unchecked(&section, retry_policy)?;
                     let claimant = Claimant::new(&section, &this.data_dir, &this.memory);
                     claimant.keep_answering(&repository, || this.section().as_ref() == Some(&section))
                 })
@@ -319,12 +319,12 @@ impl Backups {
         };
         let requests = CancellationToken::new();
         let told = report.clone();
-        let patience = Patience::long(requests.clone(), move |why| told(JournalState::Failed(why.to_owned())));
+        let retry_policy = RetryPolicy::long(requests.clone(), move |why| told(JournalState::Failed(why.to_owned())));
         let this = self.clone();
         let until = ends.clone();
         let runtime = Handle::current();
         let writing = blocking(&ends, move || {
-            let repository = Repository::unchecked(&section, patience)
+            let repository = Repository::unchecked(&section, retry_policy)
                 .inspect_err(|error| report(JournalState::Failed(error.to_string())))?;
             let claimant = Claimant::new(&section, &this.data_dir, &this.memory);
             let source = this.source(runtime, &until);
@@ -386,9 +386,9 @@ impl Backups {
         let section = section?.clone();
         let this = self.clone();
         let of = section.clone();
-        let patience = Patience::short(stop.clone());
+        let retry_policy = RetryPolicy::short(stop.clone());
         let found = blocking(stop, move || {
-            let repository = Repository::of(&of, patience)?;
+            let repository = Repository::of(&of, retry_policy)?;
             let claimant = Claimant::new(&of, &this.data_dir, &this.memory);
             let header = claimant.own_header(&repository)?;
             let since_ms = header.since_ms;
@@ -426,13 +426,13 @@ impl Backups {
         self.state.lock().status.running =
             Some(Progress { step: "listing the objects".to_owned(), ..Progress::default() });
         let told = self.clone();
-        let patience = Patience::long(stop.clone(), move |why| {
+        let retry_policy = RetryPolicy::long(stop.clone(), move |why| {
             if let Some(progress) = &mut told.state.lock().status.running {
                 progress.step = format!("waiting for the store ({why:.PROBLEM_CHARS$})");
             }
         });
         blocking(&stop.clone(), move || {
-            let repository = Repository::of(&section, patience)?;
+            let repository = Repository::of(&section, retry_policy)?;
             let source = this.source(runtime, &stop);
             let mut report = |progress: &Progress| this.state.lock().status.running = Some(progress.clone());
             back_up(&repository, (&config, &section, &this.memory), (&source, this.node.stores()), request, &mut report)

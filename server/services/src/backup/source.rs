@@ -18,7 +18,7 @@ use tokio_util::sync::CancellationToken;
 use super::prune::Time;
 use super::repository::Repository;
 use super::write::{Request, back_up};
-use super::{BackupError, Patience, Remembered, Report, Summary, now_ms};
+use super::{BackupError, Remembered, Report, RetryPolicy, Summary, now_ms};
 use crate::config::{BackupSection, Config};
 use crate::media::{Media, MediaError, StoredFiles};
 
@@ -61,10 +61,10 @@ pub(super) enum Absent {
 pub fn back_up_stopped(
     config: &Config,
     section: &BackupSection,
-    (request, patience): (Request, Patience),
+    (request, retry_policy): (Request, RetryPolicy),
     report: Report<'_>,
 ) -> Result<Summary, BackupError> {
-    let repository = Repository::of(section, patience)?;
+    let repository = Repository::of(section, retry_policy)?;
     let (stores, _lock) = Stores::open(&config.data_dir).map_err(BackupError::Source)?;
     let files = StoredFiles::open(&config.media, &config.data_dir).map_err(BackupError::Source)?;
     let runtime = tokio::runtime::Runtime::new().map_err(BackupError::unreadable)?;

@@ -34,7 +34,7 @@ const STARTS: &str = "The node starts.\n";
 /// How long `cluster trust` waits for the answer. A node looks at its file about once a second.
 const ACCEPT_WITHIN: Duration = Duration::from_secs(30);
 /// How long the node waits before it logs that. The other nodes may start at the same time.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a node may take to answer, in addition to two round trips. A node that hangs must not
 /// delay the answers of the others.
 const ANSWER_WITHIN: Duration = Duration::from_millis(500);
@@ -166,7 +166,7 @@ impl Waiting {
         let file = data_dir.join(UNCONFIRMED);
         // A node that was killed while it waited has left the file.
         let _ = fs::remove_file(&file);
-        Self { file, locked: None, next_log: Instant::now() + PATIENCE }
+        Self { file, locked: None, next_log: Instant::now() + TIMEOUT }
     }
 
     fn is_accepted(&self) -> bool {

@@ -120,7 +120,8 @@ async fn decide(nodes: &Nodes, reserve: &AtomicU64, samples: &Samples, stop: &Ca
         let view = view(nodes, health.clone(), disk, others.ahead_ms);
         let decision = duties.decide(&view, now_ms);
         node.adapt(monitor.delays(&health, &view.health), &decision);
-        let own = OwnHealth { health: Some(health), measured_at: Some(Instant::now()), sickness: decision.sickness };
+        let own =
+            OwnHealth { health: Some(health), measured_at: Some(Instant::now()), degradation: decision.degradation };
         let before = std::mem::replace(&mut *nodes.health.lock(), own);
         show_health(&before.health.unwrap_or_default(), &view.health[&node.id()]);
         show_stalled(&stalled, &view.stalled);
@@ -212,12 +213,12 @@ async fn hand_over(nodes: &Nodes, HandOver { partition, heirs }: HandOver) {
     }
 }
 
-/// Waits until this node leads nothing, at most for `patience`.
-pub async fn leads_nothing(nodes: &Nodes, patience: Duration) {
+/// Waits until this node leads nothing, at most for `timeout`.
+pub async fn leads_nothing(nodes: &Nodes, timeout: Duration) {
     let me = Some(nodes.node().id());
     let mut leaders = nodes.node().leaders();
     let gone = leaders.wait_for(|leaders| !leaders.contains(&me));
-    if tokio::time::timeout(patience, gone).await.is_err() {
+    if tokio::time::timeout(timeout, gone).await.is_err() {
         let left: Vec<PartitionId> = nodes.node().led();
         tracing::warn!(
             ?left,
@@ -242,10 +243,10 @@ fn ask_sessions(nodes: &Nodes, trouble: Option<Trouble>) {
              sessions to reconnect to other nodes. Check the network between the nodes, and \
              `rove-server cluster status` on each"
         ),
-        Some(Trouble::Sick(sickness)) => tracing::warn!(
+        Some(Trouble::Degraded(degradation)) => tracing::warn!(
             sessions,
             "this node is not ready, stops leading where others can take over, and asks its sessions to reconnect to other nodes: {}",
-            nodes.describe(sickness)
+            nodes.describe(degradation)
         ),
         Some(trouble @ Trouble::LowDisk) => {
             tracing::warn!(

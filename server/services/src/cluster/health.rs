@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use rove_core::cluster::duties::Sickness;
+use rove_core::cluster::duties::Degradation;
 use rove_core::cluster::health::{Health, Part, Slowness};
 use rove_core::cluster::readiness::{Facts, NotReady};
 use rove_protocol::ids::NodeId;
@@ -27,7 +27,7 @@ pub(super) struct OwnHealth {
     pub(super) health: Option<Health>,
     /// The time of that measurement. `None` while the node is not watched.
     pub(super) measured_at: Option<Instant>,
-    pub(super) sickness: Option<Sickness>,
+    pub(super) degradation: Option<Degradation>,
 }
 
 impl Nodes {
@@ -49,7 +49,7 @@ impl Nodes {
             is_restoring: node.is_restoring(),
             is_disk_low: node.is_disk_low(),
             has_started: node.has_started(),
-            sickness: self.health.lock().sickness,
+            degradation: self.health.lock().degradation,
             reaches_leaders: node.unreachable().is_empty(),
             is_halted: node.partition_stats().iter().any(|replica| replica.role == Role::Halted),
         }
@@ -68,7 +68,7 @@ impl Nodes {
                 let free_mib = node.stats().disk_free_bytes.get() >> 20;
                 format!("its disk is almost full ({free_mib} MiB free), so it rejects messages and cannot lead")
             }
-            NotReady::Sick(sickness) => self.describe(sickness),
+            NotReady::Degraded(degradation) => self.describe(degradation),
             NotReady::Starting if unreachable.is_empty() && node.has_caught_up() => why_closed(node),
             NotReady::Starting if unreachable.is_empty() => "it has not caught up since its start".to_owned(),
             NotReady::Starting | NotReady::NoLeader => {
@@ -77,16 +77,18 @@ impl Nodes {
         })
     }
 
-    pub fn describe(&self, sickness: Sickness) -> String {
+    pub fn describe(&self, degradation: Degradation) -> String {
         let slowest = self.own_health().and_then(|health| health.slowest);
-        match (sickness, slowest) {
-            (Sickness::PoorLinks, _) => "its links to the other nodes are very slow, or lose many packets".to_owned(),
-            (Sickness::Lagging, _) => {
+        match (degradation, slowest) {
+            (Degradation::PoorLinks, _) => {
+                "its links to the other nodes are very slow, or lose many packets".to_owned()
+            }
+            (Degradation::Lagging, _) => {
                 "it has fallen seconds behind the other nodes, and catches up; it may be short of CPU or bandwidth"
                     .to_owned()
             }
-            (Sickness::Slow(_), Some(slowest)) => format!("it {}", slowness(slowest)),
-            (Sickness::Slow(part), None) => {
+            (Degradation::Slow(_), Some(slowest)) => format!("it {}", slowness(slowest)),
+            (Degradation::Slow(part), None) => {
                 let what = if part.uses_disk() { "its disk" } else { "one of its threads" };
                 format!("{what} was slow a moment ago, and it catches up and waits whether the fault returns")
             }
@@ -99,14 +101,14 @@ impl Nodes {
     pub(super) fn hidden_slowness(&self) -> Option<String> {
         let own = self.health.lock().clone();
         let slowest = own.health?.slowest?;
-        (slowest.lasts && (own.sickness.is_none() || self.leaving().is_draining())).then(|| slowness(slowest))
+        (slowest.lasts && (own.degradation.is_none() || self.leaving().is_draining())).then(|| slowness(slowest))
     }
 
     /// Returns why requests would hang here while another node can answer them, if one operation of
     /// the disk has taken at least `hanging`.
     pub fn why_hanging(&self, hanging: Duration) -> Option<String> {
         let own = self.health.lock();
-        let health = own.health.as_ref().filter(|health| own.sickness.is_some() && health.has_hanging_disk())?;
+        let health = own.health.as_ref().filter(|health| own.degradation.is_some() && health.has_hanging_disk())?;
         let slowest = health.slowest.filter(|slowest| slowest.waiting >= hanging)?;
         Some(format!("this node {}", slowness(slowest)))
     }

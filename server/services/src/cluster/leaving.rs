@@ -28,7 +28,7 @@ pub enum Why {
     /// This node reaches no leader of some partition.
     Minority,
     /// This node is much slower than another one.
-    Sick,
+    Degraded,
     Drain,
     Stop,
 }
@@ -45,7 +45,7 @@ impl From<Trouble> for Why {
     fn from(trouble: Trouble) -> Self {
         match trouble {
             Trouble::NoMajority => Self::Minority,
-            Trouble::Sick(_) => Self::Sick,
+            Trouble::Degraded(_) => Self::Degraded,
             Trouble::LowDisk => Self::LowDisk,
         }
     }

@@ -11,8 +11,8 @@
 //!   and `notes` their texts for operators.
 //! - `waiting` reports what the node waits for, until it has joined.
 //! - `duties` hands over leaderships: to spread them evenly over the nodes, and if this node
-//!   drains, is sick, has a wrong clock or an almost full disk. It also asks sessions to move if
-//!   this node cannot take their posts.
+//!   drains, is degraded, has a wrong clock or an almost full disk. It also asks sessions to move
+//!   if this node cannot take their posts.
 //! - `health` says whether this node is ready and alive, and why not.
 //! - `drain` moves all leaderships and sessions to other nodes, so that the operator can stop this
 //!   one.

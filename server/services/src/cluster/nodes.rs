@@ -464,7 +464,7 @@ impl Nodes {
         let load = sessions.saturating_mul(1_000) / about.full_sessions.max(1);
         let replicas = self.node.partition_stats();
         let readiness = self.readiness();
-        let stalled = readiness.sickness.is_some() || replicas.iter().any(|replica| replica.stalled);
+        let stalled = readiness.degradation.is_some() || replicas.iter().any(|replica| replica.stalled);
         let replicas = replicas.into_iter().map(|replica| ReplicaReport {
             partition: replica.partition,
             role: ReplicaReport::number(replica.role),

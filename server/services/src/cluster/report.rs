@@ -62,7 +62,7 @@ pub struct Report {
     /// The number of sessions, in thousandths of the node's capacity.
     pub load_permille: u16,
     /// Whether the node has caught up since its start, reaches a leader of every partition, has
-    /// free disk space, and is not sick.
+    /// free disk space, and is not degraded.
     pub ready: bool,
     /// Whether the node is draining or stopping.
     pub draining: bool,

@@ -40,9 +40,9 @@ pub struct HashLimits {
 impl Default for HashLimits {
     fn default() -> Self {
         Self {
-            // Half of the cores, so that log-ins never take all of them from messages.
+            // Half of the cores, so that logins never take all of them from messages.
             concurrent: (available_cores() / 2).max(1),
-            // About 10 s of work for one core. No log-in waits longer than that.
+            // About 10 s of work for one core. No login waits longer than that.
             queued: 256,
         }
     }

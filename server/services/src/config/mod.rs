@@ -225,7 +225,7 @@ pub struct Config {
     pub acme: Option<AcmeSection>,
     /// The admin interface for other machines; `None` disables it.
     pub admin: Option<AdminSection>,
-    /// Log-in through an OpenID provider; `None` disables it.
+    /// Login through an OpenID provider; `None` disables it.
     pub oidc: Option<OidcSection>,
     /// The proxy for outgoing calls; with `None`, the environment may name one.
     pub proxy: Option<ProxySection>,

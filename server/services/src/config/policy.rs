@@ -43,7 +43,7 @@ impl Default for PolicySection {
 }
 
 impl PolicySection {
-    /// The policy of `--app`: the back end decides everything.
+    /// The policy of `--app`: the backend decides everything.
     pub const APP: Self = Self {
         create_conversations: false,
         find_accounts: false,

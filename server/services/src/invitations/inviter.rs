@@ -26,7 +26,7 @@ use crate::config::{Source, Written, portable};
 /// How long a request waits for the directory. An election takes less than a second, and a new node
 /// raises the apply version within two.
 pub(super) const DECIDED_WITHIN: Duration = Duration::from_secs(10);
-/// How long a dead node may still seem connected: the idle time-out of a link, and a margin.
+/// How long a dead node may still seem connected: the idle timeout of a link, and a margin.
 const DEAD_WITHIN: Duration = Duration::from_secs(6);
 /// The pause between two attempts, and between two looks for invited nodes.
 pub(super) const PAUSE: Duration = Duration::from_millis(200);

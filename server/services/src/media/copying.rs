@@ -19,7 +19,7 @@ use super::{CHUNK, Media, MediaError};
 
 /// How long a node is asked again while it makes no progress. 5 s: longer than it takes to replace
 /// a lost connection.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// The same for a node that hashes the file. 60 s: 2 GiB from a slow disk.
 const HASHING: Duration = Duration::from_secs(60);
 /// The pause before a node without progress is asked again.
@@ -91,12 +91,12 @@ impl Media {
         let mut since = Instant::now();
         loop {
             let holding = self.ask(node, Question::Copy { upload, from, goal }).await.unwrap_or(Holding::Nothing);
-            let patience = if holding == Holding::Part(upload.file.size) { HASHING } else { PATIENCE };
+            let timeout = if holding == Holding::Part(upload.file.size) { HASHING } else { TIMEOUT };
             if holding >= goal {
                 return true;
             } else if holding > best {
                 (best, since) = (holding, Instant::now());
-            } else if since.elapsed() < patience {
+            } else if since.elapsed() < timeout {
                 sleep(PAUSE).await;
             } else {
                 return false;
@@ -149,7 +149,7 @@ impl Media {
                 }
                 return Ok((source, goal));
             }
-            if since.elapsed() >= PATIENCE {
+            if since.elapsed() >= TIMEOUT {
                 return Err(MediaError::Unavailable);
             }
             sleep(PAUSE).await;

@@ -19,7 +19,7 @@ use super::{Media, MediaError};
 /// How long a survey waits for the other nodes after a majority has answered. 1 s: a node that
 /// hangs must not stop uploads, but a busy one may have the only copy.
 const STRAGGLERS: Duration = Duration::from_secs(1);
-/// How long a node copies before it answers. Well below the time-out of a call.
+/// How long a node copies before it answers. Well below the timeout of a call.
 const COPY_FOR: Duration = Duration::from_secs(2);
 
 impl Media {

@@ -51,7 +51,7 @@ pub struct Grant {
 }
 
 impl Grant {
-    /// Returns whether the holder of the verifier has begun the log-in of this identity. This makes
+    /// Returns whether the holder of the verifier has begun the login of this identity. This makes
     /// a stolen code useless even if the provider ignores PKCE.
     pub fn has_asked_for(&self, identity: &Identity) -> bool {
         identity.nonce == Some(URL_SAFE_NO_PAD.encode(Digest::of(self.code_verifier.as_bytes()).0))

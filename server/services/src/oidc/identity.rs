@@ -21,7 +21,7 @@ pub struct Identity {
     /// Entra has authenticated the person at the tenant of the token, so the person is no guest.
     pub(super) is_of_tenant: bool,
     pub name: String,
-    /// The value that the app has sent to the provider with this log-in.
+    /// The value that the app has sent to the provider with this login.
     pub(super) nonce: Option<String>,
 }
 

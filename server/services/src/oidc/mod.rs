@@ -1,6 +1,6 @@
 //! Checks the ID tokens of an OpenID provider.
 //!
-//! The app runs the provider's log-in, and sends the resulting ID token. The server only needs the
+//! The app runs the provider's login, and sends the resulting ID token. The server only needs the
 //! provider's public keys, which it finds by OpenID Connect Discovery. For the web chat, the
 //! server also redeems the authorization code (`code`).
 

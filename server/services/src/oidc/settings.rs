@@ -143,9 +143,9 @@ impl OidcSection {
     /// Returns the `scope` for a login: what the claims need, as far as the provider lists it.
     pub(super) fn scope(&self, supported: Option<&[String]>) -> String {
         let reads = |claim| self.subject_claim == claim || self.handle_claim == claim;
-        let wishes = [("profile", true), ("email", reads("email")), ("phone", reads("phone_number"))];
+        let candidates = [("profile", true), ("email", reads("email")), ("phone", reads("phone_number"))];
         let is_supported = |scope: &str| supported.is_none_or(|all| all.iter().any(|one| one == scope));
-        let scopes = wishes.into_iter().filter(|(scope, is_needed)| *is_needed && is_supported(scope));
+        let scopes = candidates.into_iter().filter(|(scope, is_needed)| *is_needed && is_supported(scope));
         scopes.fold("openid".to_owned(), |all, (scope, _)| format!("{all} {scope}"))
     }
 }

@@ -97,12 +97,12 @@ pub(super) async fn look(push: &Push, partition: PartitionId, due: &Due, from: A
 }
 
 /// The knowledge of the edge. If no member may wait for a second look, nobody counts as attentive.
-struct Patient<'a> {
+struct EdgeKnowledge<'a> {
     people: &'a dyn People,
     may_wait: bool,
 }
 
-impl People for Patient<'_> {
+impl People for EdgeKnowledge<'_> {
     fn is_attentive(&self, account: AccountId) -> bool {
         self.may_wait && self.people.is_attentive(account)
     }
@@ -126,7 +126,7 @@ async fn read_state(push: &Push, partition: PartitionId, due: &Due, from: Accoun
     let read = push.node.read(move |state| -> Result<Option<Found>, ReadError> {
         let Some(news) = News::read(state, partition, id, after)? else { return Ok(None) };
         let members = again.as_deref().map_or(Members::After(from), Members::These);
-        let people = Patient { people: &*people, may_wait };
+        let people = EdgeKnowledge { people: &*people, may_wait };
         let looked = news.look(state, (partition, id), members, now, &people)?;
         let mut events = BTreeMap::new();
         if preview {

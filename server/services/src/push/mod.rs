@@ -120,7 +120,7 @@ impl Push {
         self.key.public_key()
     }
 
-    /// Returns the client for the hooks of back ends, and the seal of their addresses. `None`
+    /// Returns the client for the hooks of backends, and the seal of their addresses. `None`
     /// unless webhooks are enabled.
     pub(crate) fn caller(&self) -> Option<(&Caller, &Seal)> {
         Some((self.caller.as_deref()?, &self.seal))

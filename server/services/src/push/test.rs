@@ -9,8 +9,8 @@ use serde_json::json;
 
 use super::Push;
 
-/// Time-out of the test: an operator is waiting.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// Timeout of the test: an operator is waiting.
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tested {
@@ -40,9 +40,9 @@ impl Push {
         let id = Digest::of_parts(&[b"test", &device.0.to_be_bytes(), &self.node.now_ms().to_be_bytes()]);
         let id = id.0.first_chunk::<16>().copied().unwrap_or_default();
         let message = Message::new(id, json!({ "test": true })).map_err(|error| error.to_string())?;
-        let attempt = tokio::time::timeout(PATIENCE, self.sender.attempt(&target, &message)).await;
+        let attempt = tokio::time::timeout(TIMEOUT, self.sender.attempt(&target, &message)).await;
         let outcome = attempt.unwrap_or_else(|_| {
-            Ok(Outcome::TryLater { after: None, reason: format!("no answer within {} s", PATIENCE.as_secs()) })
+            Ok(Outcome::TryLater { after: None, reason: format!("no answer within {} s", TIMEOUT.as_secs()) })
         });
         let (delivered, answer) = match outcome.map_err(|error| error.to_string())? {
             Outcome::Delivered => (true, "accepted".to_owned()),

@@ -14,7 +14,7 @@ use rove_server_node::output::{span, word};
 use rove_server_services::backup::{BackupError, Claimant, Key, Remembered, Repository, now_ms};
 use rove_server_services::config::{BackupEdit, BackupSection, directory_of};
 
-use super::{BackupCliError, BucketArgs, block_on, little_patience};
+use super::{BackupCliError, BucketArgs, block_on, short_retries};
 use crate::cli::{ConfigArgs, installed, say};
 use crate::user;
 
@@ -185,7 +185,7 @@ fn take(section: &BackupSection, data_dir: &Path, force: bool) -> Result<Reposit
     let memory = Remembered::read(data_dir);
     let has_key = key_file.exists();
     let key = if has_key { Key::read(key_file)? } else { Key::generate() };
-    let repository = Repository::prepare(&section.destination(), key.clone(), little_patience())?;
+    let repository = Repository::prepare(&section.destination(), key.clone(), short_retries())?;
     let had_backups = memory.get().writers.values().any(|writer| writer.url == section.url && writer.newest_ms > 0);
     if had_backups && !force && repository.backups()?.is_empty() {
         return Err(BackupError::Gone(section.url.clone()));
@@ -199,7 +199,7 @@ fn take(section: &BackupSection, data_dir: &Path, force: bool) -> Result<Reposit
     // The write may have arrived although it has failed. The key must stay then.
     if taken.is_err()
         && !has_key
-        && Repository::prepare(&section.destination(), Key::generate(), little_patience()).is_ok()
+        && Repository::prepare(&section.destination(), Key::generate(), short_retries()).is_ok()
     {
         _ = fs::remove_file(key_file);
     }

@@ -11,7 +11,7 @@ use clap::{Args, Subcommand};
 use http::Method;
 use rove_server_api::admin::client::{AdminError, ask};
 use rove_server_services::backup::{
-    self, BackupError, BackupStatus, Key, Patience, Progress, Repository, Request, Summary, size, time,
+    self, BackupError, BackupStatus, Key, Progress, Repository, Request, RetryPolicy, Summary, size, time,
 };
 use rove_server_services::config::ConfigError;
 use serde_json::json;
@@ -165,16 +165,16 @@ pub(super) fn show_progress() -> impl FnMut(&Progress) {
     }
 }
 
-/// Returns the patience for long work. It shows on standard error why the work waits.
-pub(super) fn patience() -> Patience {
+/// Returns the retry policy for long work. It shows on standard error why the work waits.
+pub(super) fn long_retries() -> RetryPolicy {
     let progress = parking_lot::Mutex::new(rove_server_node::output::Progress::default());
-    Patience::long(CancellationToken::new(), move |why| {
+    RetryPolicy::long(CancellationToken::new(), move |why| {
         progress.lock().show(format_args!("waiting for the store: {why}"));
     })
 }
 
-fn little_patience() -> Patience {
-    Patience::short(CancellationToken::new())
+fn short_retries() -> RetryPolicy {
+    RetryPolicy::short(CancellationToken::new())
 }
 
 fn block_on<T>(work: impl Future<Output = T>) -> Result<T, BackupCliError> {
@@ -192,7 +192,7 @@ fn run(args: &RunArgs) -> Result<(), BackupCliError> {
         Err(AdminError::NotRunning { .. }) if args.alone => {
             user::become_owner(user::owner(dir));
             config.use_proxy()?;
-            backup::back_up_stopped(&config, section, (request, patience()), &mut show_progress())?
+            backup::back_up_stopped(&config, section, (request, long_retries()), &mut show_progress())?
         }
         Err(error @ AdminError::NotRunning { .. }) => {
             return Err(BackupCliError::Failed(format!("{error}. To back up a stopped node, add --alone")));
@@ -252,8 +252,8 @@ async fn wait(data_dir: &Path, number: u64) -> Result<Summary, BackupCliError> {
     }
 }
 
-fn open(args: &ReadArgs, patience: Patience) -> Result<Repository, BackupCliError> {
-    open_at(args.url.as_deref().zip(args.key.as_deref()), &args.bucket, &args.config, patience)
+fn open(args: &ReadArgs, retry_policy: RetryPolicy) -> Result<Repository, BackupCliError> {
+    open_at(args.url.as_deref().zip(args.key.as_deref()), &args.bucket, &args.config, retry_policy)
 }
 
 /// Opens the backups at a URL with a key file, or else those of the configuration.
@@ -261,21 +261,21 @@ pub(super) fn open_at(
     given: Option<(&str, &Path)>,
     bucket: &BucketArgs,
     config: &ConfigArgs,
-    patience: Patience,
+    retry_policy: RetryPolicy,
 ) -> Result<Repository, BackupCliError> {
     if let Some((url, key)) = given {
         config.source().use_proxy_for(url)?;
-        return Ok(Repository::open(&bucket.destination(url)?, Key::read(key)?, patience)?);
+        return Ok(Repository::open(&bucket.destination(url)?, Key::read(key)?, retry_policy)?);
     }
     let advice =
         "the configuration has no [backup]: give --config of the node that writes backups, or their URL and --key";
     let section = config.source().read()?.backup.ok_or_else(|| BackupCliError::Usage(advice.to_owned()))?;
     config.source().use_proxy_for(&section.url)?;
-    Ok(Repository::of(&section, patience)?)
+    Ok(Repository::of(&section, retry_policy)?)
 }
 
 fn list(args: &ReadArgs) -> Result<(), BackupCliError> {
-    let repository = open(args, little_patience())?;
+    let repository = open(args, short_retries())?;
     let mut rows = Vec::new();
     let mut failed = None;
     let mut table =
@@ -313,7 +313,7 @@ fn list(args: &ReadArgs) -> Result<(), BackupCliError> {
 }
 
 fn verify(args: &VerifyArgs) -> Result<(), BackupCliError> {
-    let verified = backup::verify(&open(&args.from, patience())?, &mut show_progress())?;
+    let verified = backup::verify(&open(&args.from, long_retries())?, &mut show_progress())?;
     let mut faults = Vec::new();
     for (numbers, what) in [(&verified.broken, "cannot be restored"), (&verified.lacking_files, "have lost files")] {
         if !numbers.is_empty() {

@@ -1,4 +1,4 @@
-//! `rove-server admin bot key`: creates, lists and revokes the keys of a back end.
+//! `rove-server admin bot key`: creates, lists and revokes the keys of a backend.
 
 use std::time::Duration;
 

@@ -47,7 +47,8 @@ pub(super) async fn all(server: &Server) -> Vec<Route> {
     assert_eq!(status, 200);
     let mut routes = Vec::new();
     let paths = document["paths"].as_object().expect("paths");
-    // `crate::backend::scopes` tries the routes for back ends, and `crate::operating::closed` the metrics.
+    // `crate::backend::scopes` tries the routes for backends, and `crate::operating::closed` the
+    // metrics.
     for (path, methods) in paths.iter().filter(|(path, _)| !path.starts_with("/v1/app/") && *path != "/metrics") {
         for (method, operation) in methods.as_object().expect("methods") {
             let parameters = operation["parameters"].as_array().into_iter().flatten();

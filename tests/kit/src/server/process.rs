@@ -130,7 +130,7 @@ impl Drop for ServerProcess {
 mod tests {
     use super::*;
 
-    const PATIENCE: Duration = Duration::from_secs(60);
+    const TIMEOUT: Duration = Duration::from_secs(60);
 
     fn shell(script: &str) -> (ServerProcess, Announcement) {
         let mut command = Command::new("/bin/sh");
@@ -142,7 +142,7 @@ mod tests {
     fn a_process_announces_its_addresses_and_ends_when_it_is_dropped() {
         let line = format!("listening quic=127.0.0.1:1 https=127.0.0.1:2 pin={}", URL_SAFE_NO_PAD.encode([7; 32]));
         let (process, announcement) = shell(&format!("echo other; echo {line}; kill -STOP $$"));
-        let ListeningLine { quic, https, pin } = announcement.wait(PATIENCE).unwrap();
+        let ListeningLine { quic, https, pin } = announcement.wait(TIMEOUT).unwrap();
         assert_eq!((quic.port(), https.unwrap().port(), pin), (1, 2, [7; 32]));
         let pid = Pid::from_raw(process.pid().cast_signed());
         drop(process);
@@ -152,7 +152,7 @@ mod tests {
     #[test]
     fn a_process_that_fails_announces_nothing() {
         let (mut process, announcement) = shell("exit 3");
-        assert_eq!(announcement.wait(PATIENCE), None);
-        assert_eq!(process.ends_within(PATIENCE).unwrap().unwrap().code(), Some(3));
+        assert_eq!(announcement.wait(TIMEOUT), None);
+        assert_eq!(process.ends_within(TIMEOUT).unwrap().unwrap().code(), Some(3));
     }
 }

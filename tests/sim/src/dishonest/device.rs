@@ -32,7 +32,7 @@ use crate::node::EPOCH_MS;
 pub(super) const ITEMS: usize = 1_000;
 pub(super) const FEED: FeedId = FeedId(1);
 /// A user gives up a call after this time. No answer of the server takes so long.
-const PATIENCE_MS: u64 = 5_000;
+const TIMEOUT_MS: u64 = 5_000;
 
 /// What the judge follows during one run of a device's program.
 pub(super) struct WatchedApp {
@@ -184,7 +184,7 @@ impl World {
     ) -> Checked<Option<T>> {
         let Some(process) = self.process(at) else { return Ok(None) };
         let mut future = Box::pin(call(Api(process)));
-        let until_ms = self.now_ms() + PATIENCE_MS;
+        let until_ms = self.now_ms() + TIMEOUT_MS;
         while self.process(at).is_some() && self.now_ms() < until_ms {
             let result = poll(future.as_mut());
             self.work(at)?;

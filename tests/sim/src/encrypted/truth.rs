@@ -40,7 +40,7 @@ pub(super) struct Truth {
     pub(super) directory: MemoryDirectory,
     machines: Vec<PartitionMachine>,
     directory_machine: DirectoryMachine,
-    /// The device of the last log-in.
+    /// The device of the last login.
     pub(super) signed_in: Option<Actor>,
 }
 

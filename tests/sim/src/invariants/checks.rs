@@ -1,4 +1,4 @@
-//! While the check is on, a message or an edit enters the log only if the back end has allowed it.
+//! While the check is on, a message or an edit enters the log only if the backend has allowed it.
 //!
 //! I1, I2 and I9 show that a post has one outcome, although its repeats get different verdicts.
 

@@ -4,7 +4,7 @@
 use super::Invariant;
 use crate::journal::Record;
 
-/// The shortest election time-out of the server.
+/// The shortest election timeout of the server.
 const TIME_OUT_TICKS: u64 = 5;
 
 pub(super) struct Heartbeats;

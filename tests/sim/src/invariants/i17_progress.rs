@@ -40,8 +40,8 @@ impl Invariant for Progress {
                 }
                 match expected {
                     Expected::Ready if !is_ready => return Err(format!("node {node} should be ready")),
-                    Expected::NoDuties if leads => return Err(format!("node {node} is sick, and leads")),
-                    Expected::NoDuties if is_ready => return Err(format!("node {node} is sick, and is ready")),
+                    Expected::NoDuties if leads => return Err(format!("node {node} is degraded, and leads")),
+                    Expected::NoDuties if is_ready => return Err(format!("node {node} is degraded, and is ready")),
                     _ => {}
                 }
             }
@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_sick_node_that_is_not_ready_may_leave_a_probe_unanswered() {
+    fn only_a_degraded_node_that_is_not_ready_may_leave_a_probe_unanswered() {
         let ready = || standing(true, false, Expected::Anything);
         let unready = || standing(false, false, Expected::Anything);
         assert!(holds(&[demanded(true), Record::Served { call: 1 }, ready()]));

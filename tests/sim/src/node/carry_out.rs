@@ -6,7 +6,7 @@ use rove_protocol::ids::PartitionId;
 use rove_protocol::registry::ErrorCode;
 
 use super::engine::{Outcome, Served};
-use super::{Action, Context, FLUSH_US, Node, NodeEvent, Running, SickDisk, Writer, reason};
+use super::{Action, Context, DegradedDisk, FLUSH_US, Node, NodeEvent, Running, Writer, reason};
 use crate::bugs::Bug;
 use crate::faults::Fault;
 use crate::journal::Record;
@@ -32,7 +32,7 @@ impl Node {
                 takes += context.rng.between(50, 400) * 1_000;
                 context.fired.count(Fault::SlowDisk);
             }
-            if let Some(SickDisk::SlowLog(delay_us)) = self.sick_disk {
+            if let Some(DegradedDisk::SlowLog(delay_us)) = self.degraded_disk {
                 takes += delay_us;
             }
             context.after(takes, NodeEvent::Written);

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rove_core::cluster::duties::{Duties, Indices, Sickness, View};
+use rove_core::cluster::duties::{Degradation, Duties, Indices, View};
 use rove_core::cluster::health::{Activity, Health, LinkSample, Monitor, Part};
 use rove_core::cluster::readiness::Facts;
 use rove_core::cluster::steady_clock::Others;
@@ -59,7 +59,7 @@ pub(super) struct Watch {
     monitor: Monitor,
     /// The health that the node reports, and when it was measured.
     reported: (Health, u64),
-    sickness: Option<Sickness>,
+    degradation: Option<Degradation>,
     may_lead: bool,
     /// The last report of each node, with its arrival time.
     reports: BTreeMap<NodeId, (u64, Report)>,
@@ -73,7 +73,7 @@ impl Watch {
             duties: Duties::new(me, now_us / 1_000),
             monitor: Monitor::default(),
             reported: Default::default(),
-            sickness: None,
+            degradation: None,
             may_lead: true,
             reports: BTreeMap::new(),
             clocks: BTreeMap::new(),
@@ -120,7 +120,7 @@ impl Running {
             is_restoring: self.is_restoring(),
             is_disk_low: false,
             has_started: self.has_caught_up,
-            sickness: self.watch.sickness,
+            degradation: self.watch.degradation,
             reaches_leaders: self.core.statuses().all(|(_, status)| status.open),
             is_halted: !self.halted.is_empty(),
         }
@@ -249,7 +249,7 @@ impl Node {
         }
         let decision = running.watch.duties.decide(&view, now_us / 1_000);
         running.watch.may_lead = !decision.clock.far;
-        running.watch.sickness = decision.sickness;
+        running.watch.degradation = decision.degradation;
         decision.resign.into_iter().for_each(|partition| running.notify_core(Event::Resign(partition)));
         for one in decision.hand_over {
             let id = if self.draining { reason::DRAIN } else { reason::DUTY };

@@ -9,6 +9,7 @@ mod carry_out;
 mod clock;
 mod copies;
 mod data_dir;
+mod degradation;
 mod directory;
 mod duties;
 mod edge;
@@ -19,7 +20,6 @@ mod inbox;
 mod joining;
 mod leaderships;
 mod machine;
-mod sickness;
 mod snapshots;
 mod thin;
 mod writers;
@@ -50,6 +50,8 @@ use crate::rng::Rng;
 pub(crate) use apply::effect_digests;
 pub use clock::{Clocks, EPOCH_MS};
 pub use data_dir::{DataDir, Pulse};
+pub use degradation::DegradedDisk;
+use degradation::HANG_US;
 pub use directory::founded;
 use duties::Watch;
 use edge::Edge;
@@ -60,8 +62,6 @@ use joining::Process;
 pub use joining::Waits;
 use leaderships::Leaderships;
 use machine::Machine;
-use sickness::HANG_US;
-pub use sickness::SickDisk;
 use snapshots::Snapshots;
 use thin::Thin;
 use writers::Writer;
@@ -130,7 +130,7 @@ pub struct Node {
     pub slow_disk: bool,
     /// The number of the writer whose store is slow.
     pub slow_store: Option<usize>,
-    pub sick_disk: Option<SickDisk>,
+    pub degraded_disk: Option<DegradedDisk>,
     pub sync_fails: bool,
     /// The node is not started before this time.
     pub away_until_us: u64,
@@ -176,7 +176,7 @@ impl Node {
             draining: false,
             slow_disk: false,
             slow_store: None,
-            sick_disk: None,
+            degraded_disk: None,
             sync_fails: false,
             away_until_us: 0,
             cut_until_us: 0,
@@ -335,7 +335,7 @@ impl Node {
         let now = self.now(&steady, context);
         let Some(running) = &mut self.running else { return };
         running.now = now;
-        running.waiting.reads_hang = self.sick_disk == Some(SickDisk::ReadsHang);
+        running.waiting.reads_hang = self.degraded_disk == Some(DegradedDisk::ReadsHang);
         if let Err(reason) = self.event(event, context).and_then(|()| self.carry_out(context)) {
             self.quarantine(reason.to_string(), context);
         }
@@ -370,8 +370,8 @@ impl Node {
             }
             NodeEvent::Ack(from, ack) => running.notify_core(Event::ForwardAck { from, ack }),
             NodeEvent::LinkUp(with) => running.notify_core(Event::LinkUp(with)),
-            NodeEvent::Written if self.sick_disk == Some(SickDisk::LogHangs) => context.after(HANG_US, event),
-            NodeEvent::Write(writer) if self.sick_disk == Some(SickDisk::WriterHangs(writer)) => {
+            NodeEvent::Written if self.degraded_disk == Some(DegradedDisk::LogHangs) => context.after(HANG_US, event),
+            NodeEvent::Write(writer) if self.degraded_disk == Some(DegradedDisk::WriterHangs(writer)) => {
                 context.after(HANG_US, event);
             }
             NodeEvent::Written => match self.data.log.complete(context.now_us, std::mem::take(&mut self.sync_fails)) {

@@ -278,7 +278,7 @@ impl World {
         self.upgrade(id);
         let node = self.node(id);
         (node.slow_disk, node.sync_fails, node.cuts_snapshot) = (false, false, false);
-        (node.slow_store, node.sick_disk, node.cut_until_us) = (None, None, 0);
+        (node.slow_store, node.degraded_disk, node.cut_until_us) = (None, None, 0);
         node.clocks.end_drift();
         (node.crash_at, node.away_until_us, node.draining) = (None, 0, false);
     }

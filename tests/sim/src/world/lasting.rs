@@ -6,7 +6,8 @@
 //!
 //! - A healthy voter serves each probe within 4 s. Any other node does so too, or says that it is
 //!   not ready.
-//! - A node with a sick disk is not ready, and leads nothing. After the repair, it becomes ready.
+//! - A node with a degraded disk is not ready, and leads nothing. After the repair, it becomes
+//!   ready.
 //! - Leaders do not keep changing.
 //!
 //! With `needed-disk` too, one voter has syncs of up to 5 s beside a dead node or a broken link.
@@ -20,7 +21,7 @@ use crate::faults::Fault;
 use crate::journal::{Expected, Record};
 use crate::nemesis::Cure;
 use crate::network::BadLink;
-use crate::node::{NodeEvent, SickDisk};
+use crate::node::{DegradedDisk, NodeEvent};
 
 /// The time after which the manual promises service.
 const PROMISED_US: u64 = 10_000_000;
@@ -41,16 +42,16 @@ const CHOOSE_WITHIN_US: u64 = 10_000_000;
 pub(super) struct Lasting {
     healthy: Vec<NodeId>,
     /// The other nodes, each with its new fault.
-    sick: Vec<(NodeId, Sickness)>,
+    degraded: Vec<(NodeId, NodeFault)>,
     /// A fault that the healthy nodes cannot route around.
     shared: Option<Shared>,
 }
 
 #[derive(Debug, Clone, Copy)]
-enum Sickness {
+enum NodeFault {
     Dead,
     Frozen,
-    Disk(SickDisk),
+    Disk(DegradedDisk),
     /// The links to these many other nodes are cut, or bad.
     Links(usize, Option<BadLink>),
 }
@@ -157,7 +158,7 @@ impl World {
         }
         if healthy == self.present() && self.rng.chance(300) {
             let shared = self.rng.pick(&[Shared::Restart, Shared::SlowDisks, Shared::BusyProcessors]);
-            return Some(Lasting { healthy, sick: Vec::new(), shared });
+            return Some(Lasting { healthy, degraded: Vec::new(), shared });
         }
         for _ in 0..healthy.len() {
             let victim = self.rng.pick(&healthy)?;
@@ -166,9 +167,9 @@ impl World {
                 healthy = rest;
             }
         }
-        let sick = self.present().into_iter().filter(|id| !healthy.contains(id));
-        let sick = sick.map(|id| (id, self.choose_sickness())).collect();
-        Some(Lasting { healthy, sick, shared: None })
+        let degraded = self.present().into_iter().filter(|id| !healthy.contains(id));
+        let degraded = degraded.map(|id| (id, self.choose_node_fault())).collect();
+        Some(Lasting { healthy, degraded, shared: None })
     }
 
     fn choose_needed_disk(&mut self, mut healthy: Vec<NodeId>) -> Option<Lasting> {
@@ -178,13 +179,13 @@ impl World {
         voters.retain(|voter| *voter != slow);
         let others: [NodeId; 2] = voters.try_into().ok()?;
         let sync_us = self.rng.between(300, 5_000) * 1_000;
-        let mut sick = Vec::new();
+        let mut degraded = Vec::new();
         if self.rng.chance(400) {
             let dead = self.rng.pick(&others)?;
             healthy.retain(|id| *id != dead);
-            sick.push((dead, Sickness::Dead));
+            degraded.push((dead, NodeFault::Dead));
         }
-        Some(Lasting { healthy, sick, shared: Some(Shared::NeededDisk { slow, sync_us, others }) })
+        Some(Lasting { healthy, degraded, shared: Some(Shared::NeededDisk { slow, sync_us, others }) })
     }
 
     fn have_majorities(&self, nodes: &[NodeId]) -> bool {
@@ -194,19 +195,19 @@ impl World {
         })
     }
 
-    fn choose_sickness(&mut self) -> Sickness {
+    fn choose_node_fault(&mut self) -> NodeFault {
         let writers: Vec<usize> = self.plan.all_partitions().map(|partition| partition.0.into()).collect();
         let links = if self.rng.chance(600) { 1 } else { self.nodes.len() };
         match self.rng.below(12) {
-            0 => Sickness::Dead,
-            1 => Sickness::Frozen,
-            2 | 3 => Sickness::Disk(SickDisk::LogHangs),
-            4 => Sickness::Disk(SickDisk::SlowLog(self.rng.between(1_500, 6_000) * 1_000)),
-            5 => Sickness::Disk(SickDisk::WriterHangs(self.rng.pick(&writers).unwrap_or(1))),
-            6 => Sickness::Disk(SickDisk::ReadsHang),
-            7 => Sickness::Links(links, Some(BadLink { delay_us: self.rng.between(600, 1_200) * 1_000, loss: 0 })),
-            8 => Sickness::Links(links, Some(BadLink { delay_us: 0, loss: self.rng.between(350, 700) })),
-            _ => Sickness::Links(links, None),
+            0 => NodeFault::Dead,
+            1 => NodeFault::Frozen,
+            2 | 3 => NodeFault::Disk(DegradedDisk::LogHangs),
+            4 => NodeFault::Disk(DegradedDisk::SlowLog(self.rng.between(1_500, 6_000) * 1_000)),
+            5 => NodeFault::Disk(DegradedDisk::WriterHangs(self.rng.pick(&writers).unwrap_or(1))),
+            6 => NodeFault::Disk(DegradedDisk::ReadsHang),
+            7 => NodeFault::Links(links, Some(BadLink { delay_us: self.rng.between(600, 1_200) * 1_000, loss: 0 })),
+            8 => NodeFault::Links(links, Some(BadLink { delay_us: 0, loss: self.rng.between(350, 700) })),
+            _ => NodeFault::Links(links, None),
         }
     }
 
@@ -217,8 +218,8 @@ impl World {
             self.heal_node(id);
             self.deliver_event(id, None, NodeEvent::FullReads(0));
         }
-        for &(id, sickness) in &lasting.sick {
-            self.make_sick(id, sickness);
+        for &(id, node_fault) in &lasting.degraded {
+            self.begin_node_fault(id, node_fault);
         }
         match lasting.shared {
             Some(Shared::Restart) => {
@@ -229,7 +230,7 @@ impl World {
             Some(Shared::SlowDisks) => {
                 let delay_us = self.rng.between(500, 1_500) * 1_000;
                 for &id in &lasting.healthy {
-                    self.node(id).sick_disk = Some(SickDisk::SlowLog(delay_us));
+                    self.node(id).degraded_disk = Some(DegradedDisk::SlowLog(delay_us));
                 }
             }
             Some(Shared::NeededDisk { slow, sync_us, others: [one, other] }) => {
@@ -239,21 +240,21 @@ impl World {
                 if self.rng.chance(300) {
                     self.run_for(PROMISED_US);
                 }
-                self.node(slow).sick_disk = Some(SickDisk::SlowLog(sync_us));
+                self.node(slow).degraded_disk = Some(DegradedDisk::SlowLog(sync_us));
             }
             Some(Shared::BusyProcessors) | None => {}
         }
     }
 
-    fn make_sick(&mut self, id: NodeId, sickness: Sickness) {
-        match sickness {
-            Sickness::Dead => {
+    fn begin_node_fault(&mut self, id: NodeId, node_fault: NodeFault) {
+        match node_fault {
+            NodeFault::Dead => {
                 self.crash(id, Crash::Kill, false);
                 self.node(id).away_until_us = u64::MAX;
             }
-            Sickness::Frozen => self.node(id).paused = self.node(id).is_running(),
-            Sickness::Disk(disk) => self.node(id).sick_disk = Some(disk),
-            Sickness::Links(count, link) => {
+            NodeFault::Frozen => self.node(id).paused = self.node(id).is_running(),
+            NodeFault::Disk(disk) => self.node(id).degraded_disk = Some(disk),
+            NodeFault::Links(count, link) => {
                 let mut others: Vec<NodeId> = self.present().into_iter().filter(|other| *other != id).collect();
                 let first = usize::try_from(self.rng.below(others.len() as u64)).unwrap_or(0);
                 others.rotate_left(first);
@@ -296,10 +297,11 @@ impl World {
         let votes_everywhere = |world: &Self, id: NodeId| {
             world.plan.all_partitions().all(|partition| world.nodes[Self::place_of(id)].votes_in(partition))
         };
-        // A node with a sick disk steps aside only for another one that is ready.
+        // A node with a degraded disk steps aside only for another one that is ready.
         let has_ready_peer = lasting.healthy.iter().any(|id| votes_everywhere(self, *id));
         for id in self.present() {
-            let has_sick_disk = lasting.sick.iter().any(|one| matches!(one, (sick, Sickness::Disk(_)) if *sick == id));
+            let has_degraded_disk =
+                lasting.degraded.iter().any(|one| matches!(one, (degraded, NodeFault::Disk(_)) if *degraded == id));
             let node = &self.nodes[Self::place_of(id)];
             let is_connected = lasting.healthy.iter().all(|other| !self.network.is_blocked(id, *other));
             // A frozen process answers no check. A starved one answers late.
@@ -307,7 +309,7 @@ impl World {
             let expected = if lasting.healthy.contains(&id) && (lasting.shared.is_some() || votes_everywhere(self, id))
             {
                 Expected::Ready
-            } else if has_sick_disk && has_ready_peer && is_connected && !is_frozen {
+            } else if has_degraded_disk && has_ready_peer && is_connected && !is_frozen {
                 Expected::NoDuties
             } else {
                 Expected::Anything

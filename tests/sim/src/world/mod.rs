@@ -56,7 +56,7 @@ const FIRST_START_US: u64 = 400_000;
 const HEAL_WITHIN_US: u64 = 30_000_000;
 
 /// The same time if the history is spread, or after lasting faults: a filling replica repeats a
-/// lost request after 30 s, and a node that was sick waits before it is ready again.
+/// lost request after 30 s, and a node that was degraded waits before it is ready again.
 const SLOWLY_HEALS_WITHIN_US: u64 = 2 * HEAL_WITHIN_US;
 
 /// How long clients continue to post after the last fault, and after the last account was restored.

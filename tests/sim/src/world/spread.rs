@@ -19,7 +19,7 @@ const HOLDINGS_WITHIN_US: u64 = 45_000_000;
 /// How often they are compared until then.
 const COMPARE_EVERY_US: u64 = 250_000;
 
-/// The wishes of the operator.
+/// What the operator asks for.
 #[derive(Debug, Default)]
 pub(super) struct Spreading {
     /// The history should be on all nodes until this time.

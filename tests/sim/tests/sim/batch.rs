@@ -48,7 +48,7 @@ const OLD_DISK_RUNS: u64 = 40;
 /// Runs in which the lists of conversations change and inboxes are disturbed: a few seconds.
 const INBOX_RUNS: u64 = 40;
 
-/// Runs in which a back end checks the posts: about a second.
+/// Runs in which a backend checks the posts: about a second.
 const CHECK_RUNS: u64 = 12;
 
 /// Runs in which the history is spread: a few seconds.

@@ -1,4 +1,4 @@
-//! The commands for accounts: sign-up, log-in, log-out, passwords and deletion.
+//! The commands for accounts: sign-up, login, log-out, passwords and deletion.
 
 use std::io::IsTerminal as _;
 use std::path::Path;
@@ -68,7 +68,7 @@ fn new_profile(at: Option<&Path>, args: &DeviceArgs) -> Result<Options, Failure>
     Ok(Options { device_name: args.device_name.clone(), ..profile::options(&dir) })
 }
 
-/// The device that a profile has before a log-in.
+/// The device that a profile has before a login.
 enum Earlier {
     None,
     LoggedOut(Warning, Outbox),
@@ -99,7 +99,7 @@ async fn earlier_device(at: Option<&Path>) -> Result<Earlier, Failure> {
     let outbox = Outbox::of(&client).await?;
     if !client.was_logged_out() {
         // After a reset of the password, the device does not know yet that it was logged out.
-        _ = target::synced(&client, target::PATIENCE).await;
+        _ = target::synced(&client, target::TIMEOUT).await;
     }
     let earlier = if client.was_logged_out() {
         Warning::after_saving(&client).await.map(|warning| Earlier::LoggedOut(warning, outbox))
@@ -123,7 +123,7 @@ async fn earlier_device(at: Option<&Path>) -> Result<Earlier, Failure> {
 async fn entered(what: &str, client: Client) {
     tell!("{what} as {} (account {}, device {})", crate::users::own_name(&client), client.account(), client.device());
     // The first session brings the pins of the spare key and of the next one.
-    _ = target::synced(&client, target::PATIENCE).await;
+    _ = target::synced(&client, target::TIMEOUT).await;
     client.close().await;
 }
 

@@ -53,7 +53,7 @@ pub async fn load_author(client: &Client, author: AccountId) {
     let is_known = client.is_bot(author) || client.user_id(author).is_some();
     let is_due = is_connected && !is_known && ASKED.lock().is_ok_and(|asked| !asked.contains(&author));
     if is_due {
-        let loaded = waiting::within(client, super::target::PATIENCE, client.profile(author)).await;
+        let loaded = waiting::within(client, super::target::TIMEOUT, client.profile(author)).await;
         if let (Ok(_), Ok(mut asked)) = (loaded, ASKED.lock()) {
             asked.insert(author);
         }

@@ -339,7 +339,7 @@ pub async fn handle_of(client: &Client, account: AccountId) -> String {
     if account == client.account() {
         return client.handle().to_owned();
     }
-    match waiting::within(client, super::target::PATIENCE, client.account_info(account)).await {
+    match waiting::within(client, super::target::TIMEOUT, client.account_info(account)).await {
         Ok(Ok(info)) if info.is_deleted() => info.name,
         Ok(Ok(info)) => info.handle,
         _ => format!("#{account}"),

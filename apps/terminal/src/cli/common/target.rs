@@ -16,7 +16,7 @@ use super::waiting::{self, Limit};
 
 /// How long a command waits for the server before it uses the data on this device. 10 s: twice the
 /// handshake on a bad mobile link. A slower link [extends](Limit::Usual) it.
-pub const PATIENCE: Duration = Duration::from_secs(10);
+pub const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The meaning of a command's target. A bare name is a handle. It is a title only after the server
 /// has said that no account has this handle. Anyone can sign up with a free handle, or give a group
@@ -156,7 +156,7 @@ async fn stranger(client: &Client, target: &str) -> Result<Option<String>, Failu
         && let Ok(peer) = crate::consent::account(client, handle).await
         && peer.account != client.account()
     {
-        synced(client, PATIENCE).await?;
+        synced(client, TIMEOUT).await?;
         check_not_group(client, target)?;
         let id = ConversationId::direct(client.account(), peer.account);
         if client.summary(id).is_none() || (is_absent(client, id) && client.lost_count(id) == 0) {
@@ -184,7 +184,7 @@ pub async fn find(client: &Client, target: &str) -> Result<ConversationId, Failu
     let mut unsynced = None;
     if !found.iter().filter_map(|id| client.summary(*id)).any(|summary| summary.standing == Standing::Normal) {
         // A new device does not have the list yet, and another device may have changed a standing.
-        match synced(client, PATIENCE).await {
+        match synced(client, TIMEOUT).await {
             Err(failure) if is_closed(client) => return Err(failure),
             synced => unsynced = synced.err(),
         }
@@ -266,7 +266,7 @@ fn group_instead(
 
 /// Returns the open or declined request that `target` names. Creates no conversation.
 pub async fn find_request(client: &Client, target: &str) -> Result<ConversationId, Failure> {
-    synced(client, PATIENCE).await?;
+    synced(client, TIMEOUT).await?;
     let meaning = match meaning(target) {
         // The list may not have the handle of a stranger yet.
         Meaning::Handle(handle) => {
@@ -351,10 +351,10 @@ pub async fn synced(client: &Client, limit: impl Into<Limit>) -> Result<(), Fail
 }
 
 /// Waits until a device with keys has opened its new messages. Prints a note if that takes longer
-/// than [`PATIENCE`].
+/// than [`TIMEOUT`].
 pub async fn decrypted(client: &Client) {
     if client.device_keys() != EncryptionStatus::Off
-        && waiting::within(client, PATIENCE, client.decrypted()).await.is_err()
+        && waiting::within(client, TIMEOUT, client.decrypted()).await.is_err()
     {
         note!("rove: some encrypted messages are not opened yet; the next command continues with them");
     }
@@ -384,7 +384,7 @@ pub fn connection_problem(client: &Client) -> String {
 }
 
 /// Waits until the conversation is synchronized up to its head. Prints a note if nothing arrives
-/// for [`PATIENCE`]. An encrypted conversation may take longer: it is read without a gap.
+/// for [`TIMEOUT`]. An encrypted conversation may take longer: it is read without a gap.
 pub async fn synchronize(client: &Client, conversation: &Conversation) -> Result<(), Failure> {
     let mut updates = conversation.updates();
     let mut arrived = std::pin::pin!(async {
@@ -398,7 +398,7 @@ pub async fn synchronize(client: &Client, conversation: &Conversation) -> Result
     });
     loop {
         let before = conversation.cursor();
-        match waiting::within(client, PATIENCE, &mut arrived).await {
+        match waiting::within(client, TIMEOUT, &mut arrived).await {
             Ok(Ok(())) => return Ok(()),
             _ if is_closed(client) => return Err(super::profile::logged_out(client)),
             Err(_) if conversation.cursor() > before => {

@@ -52,7 +52,7 @@ impl Outbox {
     /// Sends these posts of the profile's earlier device, and prints their outcomes.
     pub async fn send_after_log_in(&self, client: &Client) -> Result<(), Error> {
         // After a failure, the posts are still queued.
-        _ = waiting::within(client, target::PATIENCE, client.send_queued(std::time::Duration::MAX)).await;
+        _ = waiting::within(client, target::TIMEOUT, client.send_queued(std::time::Duration::MAX)).await;
         let left = Self::of(client).await?;
         let kept =
             |count: usize| format!("{count} message{} from before the log-in", if count == 1 { "" } else { "s" });

@@ -42,7 +42,7 @@ impl Warnings {
         let mut updates = conversation.updates();
         let is_stored = || Some(conversation.cursor()) >= posted;
         let stored = async { while !is_stored() && target::changed(client, &mut updates).await.is_ok() {} };
-        _ = waiting::within(client, target::PATIENCE, stored).await;
+        _ = waiting::within(client, target::TIMEOUT, stored).await;
         let texts = self.newest_first(conversation, posted).await;
         for text in texts.iter().flatten().rev() {
             note!("rove: {}", clean_line(text));

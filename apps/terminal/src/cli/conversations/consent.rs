@@ -178,7 +178,7 @@ pub async fn run(at: Option<&Path>, command: Command) -> Result<(), Failure> {
 
 /// Waits for the server's list. Without a connection, the list on this device is used.
 async fn synchronize(client: &Client) -> Result<(), Failure> {
-    match target::synced(client, target::PATIENCE).await {
+    match target::synced(client, target::TIMEOUT).await {
         Err(failure) if !target::is_closed(client) => note!("rove: {failure}; using the data on this device"),
         synced => {
             synced?;
@@ -224,7 +224,7 @@ async fn answer(client: &Client, name: &str, decision: Decision) -> Result<(), F
 
 async fn block(client: &Client, args: BlockArgs) -> Result<(), Failure> {
     // Another device may have changed the block.
-    target::synced(client, target::PATIENCE).await?;
+    target::synced(client, target::TIMEOUT).await?;
     let BlockArgs { handle, report: chosen, group, yes } = args;
     let other = consent::account(client, &handle).await?;
     let asks = chosen.is_none() && !yes && question::has_person();
@@ -266,7 +266,7 @@ async fn offer_report(client: &Client, account: AccountId) -> Option<Reason> {
 
 async fn unblock(client: &Client, handle: String) -> Result<(), Failure> {
     // Another device may have changed the block.
-    target::synced(client, target::PATIENCE).await?;
+    target::synced(client, target::TIMEOUT).await?;
     print_line(&Decision::Unblock(Some(handle)).carry_out(client, None).await?).map_err(Failure::after_change)
 }
 
@@ -289,7 +289,7 @@ async fn report(client: &Client, args: ReportArgs) -> Result<bool, Failure> {
     if args.seq.len() > REPORTED_EVENTS {
         return Err(Failure::usage(format!("a report has at most {REPORTED_EVENTS} messages")));
     }
-    target::synced(client, target::PATIENCE).await?;
+    target::synced(client, target::TIMEOUT).await?;
     // `target::find` with a handle would send a request to that account.
     let id = match &args.group {
         Some(group) if target::names_group(group) => target::find(client, group).await?,

@@ -33,7 +33,7 @@ pub async fn run(at: Option<&Path>, args: &LeaveArgs) -> Result<(), Failure> {
     let mut left = MemberAction::Leave { owner: args.owner.clone() }.carry_out(&client, id).await.map(drop);
     // The server may have lost the group in a restore from a backup.
     let is_unknown = left.as_ref().is_err_and(|error| error.code() == ErrorCode::NotFound);
-    if is_unknown && target::synced(&client, target::PATIENCE).await.is_ok() && target::is_absent(&client, id) {
+    if is_unknown && target::synced(&client, target::TIMEOUT).await.is_ok() && target::is_absent(&client, id) {
         left = Ok(());
         if client.refused_messages(id) > 0 {
             note!(

@@ -143,7 +143,7 @@ pub async fn join(client: &Client, args: &JoinArgs) -> Result<(), Failure> {
         Entrance::Link(link) => link.conversation,
         Entrance::OpenGroup(target) => super::browse::find_open(client, target).await?,
     };
-    target::synced(client, target::PATIENCE).await?;
+    target::synced(client, target::TIMEOUT).await?;
     let was_member = client.summary(id).is_some_and(|summary| summary.role != Role::None);
     let Joined { conversation, title, asked } = match &args.link {
         Entrance::Link(link) => client.join(link).await?,

@@ -138,9 +138,9 @@ async fn describe(client: &Client, last: Option<&TimelineItem>) -> String {
     let mut names = Names::default();
     view::line(last, &mut names);
     let is_connected = matches!(*client.state().borrow(), rove_client::ConnectionState::Connected { .. });
-    let patience = if is_connected { Limit::Usual(NAMING) } else { Limit::Exact(Duration::ZERO) };
+    let timeout = if is_connected { Limit::Usual(NAMING) } else { Limit::Exact(Duration::ZERO) };
     for account in names.to_request() {
-        if let Ok(Ok(info)) = waiting::within(client, patience, client.account_info(account)).await {
+        if let Ok(Ok(info)) = waiting::within(client, timeout, client.account_info(account)).await {
             names.learn(account, crate::consent::name_in(client, &info));
             names.learn_handle(&crate::users::by_id(client, info));
         }

@@ -54,7 +54,7 @@ pub async fn run(at: Option<&Path>, args: MembersArgs) -> Result<(), Failure> {
 async fn carry_out(client: &Client, args: MembersArgs) -> Result<(), Failure> {
     let id = target::find(client, &args.group).await?;
     // Requests to join come with the list of conversations.
-    target::synced(client, target::PATIENCE).await?;
+    target::synced(client, target::TIMEOUT).await?;
     if let Some(action) = args.action {
         return print_line(&action.carry_out(client, id).await?).map_err(Failure::after_change);
     }

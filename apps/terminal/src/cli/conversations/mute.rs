@@ -15,7 +15,7 @@ use crate::mute::{Mute, parse_time};
 use crate::ui::now_ms;
 
 /// How long to wait until the server has the setting. It is stored on this device before.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Args)]
 pub struct MuteArgs {
@@ -48,7 +48,7 @@ pub async fn mute(at: Option<&Path>, args: &MuteArgs) -> Result<(), Failure> {
     let client = profile::open(at).await?;
     let id = target::find_or_start(&client, &args.target).await?;
     mute.set(&client, id, now_ms()).await?;
-    let stored = waiting::within(&client, PATIENCE, wait_until_stored(&client, id)).await;
+    let stored = waiting::within(&client, TIMEOUT, wait_until_stored(&client, id)).await;
     if stored.is_err() {
         target::note_outage(&client);
     }
@@ -94,7 +94,7 @@ pub async fn read(at: Option<&Path>, args: &ReadArgs) -> Result<(), Failure> {
         conversation.mark_threads_read().await?;
     }
     let result =
-        match waiting::within(&client, target::PATIENCE, conversation.read_acknowledged()).await {
+        match waiting::within(&client, target::TIMEOUT, conversation.read_acknowledged()).await {
             Ok(Ok(())) => organize::flags_sent(&client, id).await,
             Ok(Err(error)) => Err(error.into()),
             Err(_) => Err(Failure::unreachable(target::connection_problem(&client))

@@ -22,7 +22,7 @@ use crate::wrap::clean_line;
 /// The longest wait for receipts, because members can hide theirs. 2 s: several round trips.
 const RECEIPTS: Duration = Duration::from_secs(2);
 /// The longest wait for the server in each step of setting a flag, as in `rove mute`.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
@@ -91,7 +91,7 @@ async fn carry_out(client: &Client, command: Command) -> Result<(), Failure> {
 async fn set_flag(client: &Client, args: &FlagArgs, flag: Flag) -> Result<(), Failure> {
     let id = target::find_existing(client, &args.target).await?;
     // The archive needs the newest head. Without a connection, the stored one has to do.
-    _ = target::synced(client, PATIENCE).await;
+    _ = target::synced(client, TIMEOUT).await;
     client.set_flag(id, flag, !args.undo).await?;
     flags_sent(client, id).await
 }
@@ -106,7 +106,7 @@ pub async fn flags_sent(client: &Client, id: ConversationId) -> Result<(), Failu
         }
         Ok(())
     };
-    waiting::within(client, PATIENCE, sent).await.unwrap_or_else(|_| {
+    waiting::within(client, TIMEOUT, sent).await.unwrap_or_else(|_| {
         target::note_outage(client);
         note!("rove: the server has not answered: your other devices follow after the next connection");
         Ok(())

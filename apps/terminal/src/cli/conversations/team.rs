@@ -91,7 +91,7 @@ pub async fn run(client: &Client, args: &TeamArgs) -> Result<(), Failure> {
 }
 
 async fn show(client: &Client, as_json: bool) -> Result<(), Failure> {
-    target::synced(client, target::PATIENCE).await?;
+    target::synced(client, target::TIMEOUT).await?;
     let team = client.team().await?;
     if as_json {
         let link = |SignUpLink { id, author, created_ms, until_ms, max_uses, used, .. }: &SignUpLink| {

@@ -30,7 +30,7 @@ pub struct ThreadsArgs {
 }
 
 pub async fn run(client: &Client, args: &ThreadsArgs) -> Result<(), Failure> {
-    target::synced(client, target::PATIENCE).await?;
+    target::synced(client, target::TIMEOUT).await?;
     let threads = client.followed_threads(args.limit).await?;
     if threads.is_empty() && !args.json {
         note!("you follow no thread");

@@ -85,7 +85,7 @@ async fn reset(client: &Client, proof: &ProofArgs) -> Result<(), Failure> {
 /// Waits until the device has compared its keys with those at the server: another device may have
 /// reset them.
 async fn confirm_keys(client: &Client) -> Result<(), Failure> {
-    if let Err(failure) = target::synced(client, target::PATIENCE).await {
+    if let Err(failure) = target::synced(client, target::TIMEOUT).await {
         return Err(failure.prefixed("the keys cannot be checked"));
     }
     if client.device_keys().obstacle().is_none() {
@@ -129,7 +129,7 @@ async fn encrypt(client: &Client, name: &str, json: bool) -> Result<(), Failure>
         }
         Ok::<_, Failure>(())
     };
-    _ = waiting::within(client, target::PATIENCE, arrives).await;
+    _ = waiting::within(client, target::TIMEOUT, arrives).await;
     if json {
         print_json(&json!({ "conversation": conversation.id().to_string(), "encrypted": true }))
             .map_err(Failure::after_change)
@@ -189,7 +189,7 @@ async fn send_waiting(client: &Client) {
     let is_sending = || !with_queued_posts(client).is_empty();
     let sent = async { while is_sending() && list.next().await.is_ok() {} };
     if client.changed_identities().is_empty() {
-        _ = waiting::within(client, target::PATIENCE, sent).await;
+        _ = waiting::within(client, target::TIMEOUT, sent).await;
     }
     if is_sending() {
         note!("rove: some messages are still queued; see `rove encryption status`");

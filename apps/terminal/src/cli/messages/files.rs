@@ -156,7 +156,7 @@ async fn avatar(client: &Client, args: &AvatarArgs) -> Result<(), Failure> {
     }
     let account = consent::account(client, target).await?.account;
     if args.target.is_some() {
-        target::synced(client, target::PATIENCE).await?;
+        target::synced(client, target::TIMEOUT).await?;
         target::check_not_group(client, target)?;
     }
     if !changes {

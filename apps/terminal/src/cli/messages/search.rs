@@ -157,7 +157,7 @@ async fn search(client: &Client, args: &SearchArgs) -> Result<(), Failure> {
 /// Returns the name of a conversation, or its id. A new device first waits for its list.
 async fn name(client: &Client, id: ConversationId, is_online: bool) -> String {
     if is_online && client.summary(id).is_none() {
-        _ = target::synced(client, target::PATIENCE).await;
+        _ = target::synced(client, target::TIMEOUT).await;
     }
     match client.summary(id) {
         Some(ConversationSummary { peer: Some(peer), .. }) if peer.handle.is_empty() && is_online => {

@@ -262,7 +262,7 @@ async fn carry_out(
     if matches!(command, Command::Edit { .. }) || text.contains(rove_text::AT) {
         // Only a session can look up handles, and load the message that an edit changes. Without
         // one, the post is still queued, and the wait for its outcome reports the problem.
-        let connected = waiting::within(client, target::PATIENCE, client.connected());
+        let connected = waiting::within(client, target::TIMEOUT, client.connected());
         _ = waiting::within(client, args.limit(), connected).await;
     }
     let consent = args.consent();
@@ -284,12 +284,12 @@ async fn carry_out(
                 conversation = conversation.accepting(Risk::Location);
             }
             let message = (&*files, text, data, options.to_options());
-            let patience = args.limit();
+            let time_limit = args.limit();
             let outcome = unless_held_back(
                 &conversation,
                 args,
                 &warnings,
-                upload::send(attempts, &conversation, message, patience),
+                upload::send(attempts, &conversation, message, time_limit),
             )
             .await?;
             return report(attempts, &command, args, &conversation, "message", (None, outcome));

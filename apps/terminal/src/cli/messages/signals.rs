@@ -51,7 +51,7 @@ pub async fn run(at: Option<&Path>, command: Command) -> Result<(), Failure> {
 
 async fn carry_out(client: &Client, command: Command) -> Result<(), Failure> {
     let (Command::Signal { target: name, .. } | Command::Signals { target: name, .. }) = &command;
-    target::synced(client, target::PATIENCE).await?;
+    target::synced(client, target::TIMEOUT).await?;
     if client.policy().await.is_some_and(|policy| !policy.signals) {
         return Err(Failure::rejected("this server has signals off; its operator can set policy.signals"));
     }

@@ -140,7 +140,7 @@ fn pass_over(args: &TailArgs, id: rove_client::ids::ConversationId, cursor: &mut
 
 /// Waits until the conversation is synchronized up to its head. There is no time limit.
 async fn synchronize(client: &rove_client::Client, conversation: &Conversation) -> Result<(), Failure> {
-    if let Err(failure) = target::synced(client, target::PATIENCE).await {
+    if let Err(failure) = target::synced(client, target::TIMEOUT).await {
         if target::is_closed(client) {
             return Err(failure);
         }

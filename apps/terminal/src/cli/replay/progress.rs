@@ -21,7 +21,7 @@ pub struct Progress(Arc<Inner>);
 struct Inner {
     shown: bool,
     terminal: bool,
-    patience: Duration,
+    timeout: Duration,
     done: AtomicU64,
     total: AtomicUsize,
     line: Mutex<Line>,
@@ -37,12 +37,12 @@ struct Line {
 }
 
 impl Progress {
-    /// `patience` is the longest time without progress.
-    pub fn new(shown: bool, patience: Duration) -> Self {
+    /// `timeout` is the longest time without progress.
+    pub fn new(shown: bool, timeout: Duration) -> Self {
         Self(Arc::new(Inner {
             shown,
             terminal: std::io::stderr().is_terminal(),
-            patience,
+            timeout,
             done: AtomicU64::new(0),
             total: AtomicUsize::new(0),
             line: Mutex::new(Line { stage: String::new(), printed: None, tenths: 0, moved: Instant::now() }),
@@ -87,9 +87,9 @@ impl Progress {
         }
     }
 
-    /// Returns when the patience ends if there is no more progress.
+    /// Returns when the timeout expires if there is no more progress.
     fn end(&self, longest: Duration) -> Instant {
-        self.0.line.lock().moved + self.0.patience + longest
+        self.0.line.lock().moved + self.0.timeout + longest
     }
 
     /// Removes the line with the progress from the terminal.
@@ -127,14 +127,14 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_stall_is_reported_after_the_patience() {
-        let patience = Duration::from_millis(20);
-        let progress = Progress::new(false, patience);
+    async fn a_stall_is_reported_after_the_timeout() {
+        let timeout = Duration::from_millis(20);
+        let progress = Progress::new(false, timeout);
         let started = Instant::now();
         progress.stalled().await;
-        assert!(started.elapsed() >= patience);
+        assert!(started.elapsed() >= timeout);
         let end = progress.end(Duration::ZERO);
         progress.step(1);
-        assert!(progress.end(Duration::ZERO) >= end + patience, "each step restarts the patience");
+        assert!(progress.end(Duration::ZERO) >= end + timeout, "each step restarts the timeout");
     }
 }

@@ -1,4 +1,4 @@
-//! New conversations per second, while the number that the back end owns grows.
+//! New conversations per second, while the number that the backend owns grows.
 
 use std::ops::Range;
 

@@ -1,4 +1,4 @@
-//! The webhooks of a back end, live and from a backlog.
+//! The webhooks of a backend, live and from a backlog.
 
 use std::time::Instant;
 

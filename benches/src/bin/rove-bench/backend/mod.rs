@@ -1,4 +1,4 @@
-//! Measures what the back end of an app gets, and what it costs. Each part has new servers.
+//! Measures what the backend of an app gets, and what it costs. Each part has new servers.
 
 mod conversations;
 mod hooks;

@@ -1,4 +1,4 @@
-//! The cost of the event table, which only the conversations of a back end write.
+//! The cost of the event table, which only the conversations of a backend write.
 
 use rove_benches::load::backend::Backend;
 use rove_benches::load::{Credentials, LoadError, Service};

@@ -1,4 +1,4 @@
-//! Users of a back end who post, each to one conversation, in several measurements.
+//! Users of a backend who post, each to one conversation, in several measurements.
 
 use std::time::Instant;
 
@@ -24,7 +24,7 @@ struct Writer {
 }
 
 impl Writers {
-    /// Creates the users, and a conversation of the back end for each.
+    /// Creates the users, and a conversation of the backend for each.
     pub(super) async fn create(backend: &Backend, count: u16) -> Result<Self, LoadError> {
         let mut writers = Vec::new();
         for number in 0..usize::from(count) {
@@ -35,7 +35,7 @@ impl Writers {
         Ok(Self(writers))
     }
 
-    /// Returns the same users in ordinary groups, where `owner` takes the place of the back end.
+    /// Returns the same users in ordinary groups, where `owner` takes the place of the backend.
     pub(super) async fn in_groups_of(&self, service: &Service, owner: &Credentials) -> Result<Self, LoadError> {
         let dialers = run::dialers(service)?;
         let mut session = dialers[0].session(owner).await?;

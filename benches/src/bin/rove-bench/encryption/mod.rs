@@ -13,7 +13,7 @@ use rove_client::{Client, Conversation, Options, ServerAddress, StoreLocation};
 use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::registry::Role;
 
-use crate::library::{PASSWORD, PATIENCE, address, app, in_time, read, say};
+use crate::library::{PASSWORD, TIMEOUT, address, app, in_time, read, say};
 use crate::run::{self, Setup};
 
 mod tree;
@@ -55,7 +55,7 @@ async fn sign_up(server: &ServerAddress, handle: &str, store: StoreLocation) -> 
     // A new server refuses keys until it has raised its apply version.
     let started = Instant::now();
     while let Err(error) = in_time(client.enable_encryption()).await {
-        if started.elapsed() > PATIENCE {
+        if started.elapsed() > TIMEOUT {
             return Err(error);
         }
         tokio::time::sleep(Duration::from_millis(50)).await;

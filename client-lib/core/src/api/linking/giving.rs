@@ -56,7 +56,7 @@ impl<S: Shell> Api<S> {
             } else if is_bound && stage == VaultStage::Taken && self.answered(key).is_none() {
                 silent_ms += ASK_EVERY_MS;
             }
-            if silent_ms > self.0.look(Client::patience).allow_ms(OFFER_MS, 10) {
+            if silent_ms > self.0.look(Client::link_delay).allow_ms(OFFER_MS, 10) {
                 let why = "the new device has taken the code, but did not answer; if it asks for a newer app, update \
                            it, and make a new code";
                 return Err(Error::refused(ErrorCode::Timeout, why));

@@ -13,9 +13,9 @@ use crate::error::Error;
 use crate::risk::Risk;
 use crate::storage::loss::{Loss, LossReason};
 
-/// Time-out for revoking the device when logging out, because the user waits for it.
+/// Timeout for revoking the device when logging out, because the user waits for it.
 const LOG_OUT_MS: u64 = 5_000;
-/// Time-out for storing the decision to log out: several syncs of a busy disk.
+/// Timeout for storing the decision to log out: several syncs of a busy disk.
 const RECORD_MS: u64 = 2_000;
 /// Saving has failed after this time without progress: enough for a change of the node.
 const STALLED_MS: u64 = 15_000;
@@ -92,7 +92,7 @@ impl<S: Shell> Api<S> {
     /// Returns when the server erases the account, in milliseconds of the Unix epoch. The shell
     /// then closes the client and empties the store.
     pub async fn delete_account(&self, proof: Proof, accept: Option<Risk>) -> Result<u64, Error> {
-        // A log-in cancels the deletion, and then needs the history.
+        // A login cancels the deletion, and then needs the history.
         self.check_loss(accept).await?;
         self.send_and_save().await;
         self.ask(Ok(Command::DeleteAccount(proof)), only!(Answer::EraseAt(time_ms) => time_ms)).await

@@ -35,17 +35,17 @@ impl<S: Shell> Api<S> {
         Ok(())
     }
 
-    /// Takes the keys and the archive of a vault. Waits up to `patience_ms` for the old device.
+    /// Takes the keys and the archive of a vault. Waits up to `timeout_ms` for the old device.
     pub(super) async fn receive(
         &self,
         turn: &Turn<'_, S>,
         mut taking: Taking,
-        patience_ms: u64,
+        timeout_ms: u64,
     ) -> Result<HistorySummary, Error> {
         let id = taking.key.id;
         let mut has_keys = false;
         let mut tries = 0;
-        for _ in 0..=patience_ms / ASK_EVERY_MS {
+        for _ in 0..=timeout_ms / ASK_EVERY_MS {
             let taken = self.take_vault(&taking).await;
             if is_gone(&taken) && self.0.look(Client::known_vaults).taking == Some(taking) {
                 self.keep(|vaults| vaults.taking = None).await?;

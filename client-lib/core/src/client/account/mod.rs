@@ -34,7 +34,7 @@ use crate::types::{DeviceDetails, ExportPage};
 /// The purpose of a call. It decides how the answer is read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Purpose {
-    /// A sign-up or log-in, with the server and the handle. The handle is empty if the server
+    /// A sign-up or login, with the server and the handle. The handle is empty if the server
     /// chooses it.
     Enter(String, String),
     Refresh,
@@ -98,7 +98,7 @@ pub struct Credentials {
     pub name: Option<String>,
 }
 
-/// A log-in with an ID token of the server's OIDC issuer.
+/// A login with an ID token of the server's OIDC issuer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct IdTokenLogIn {
     #[serde(skip)]
@@ -123,7 +123,7 @@ pub enum Proof {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[non_exhaustive]
 pub struct LogInMethods {
-    /// False for an account that an ID token or a back end has created.
+    /// False for an account that an ID token or a backend has created.
     pub has_password: bool,
     /// Whether the owner has linked an identity of the server's OIDC issuer.
     pub is_linked: bool,

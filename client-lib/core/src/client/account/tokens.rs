@@ -40,7 +40,7 @@ impl Account {
     pub(crate) fn closed(&mut self, io: &mut Io, code: ErrorCode) {
         self.closed = Some(code);
         if rejects_device(code) {
-            // Without tokens, the account counts as revoked, and another log-in may use the store.
+            // Without tokens, the account counts as revoked, and another login may use the store.
             let access_token = String::new();
             let refresh_token = String::new();
             io.write_account(AccountRow { access_token, refresh_token, ..self.row.clone() });

@@ -19,7 +19,7 @@ use super::trace::Trace;
 use super::{Action, Answer, CallId, ConnectionId, Note, Now, StreamId, TraceEntry, TraceEvent};
 use crate::clock::Clock;
 use crate::error::Error;
-use crate::requests::patience::Patience;
+use crate::requests::link_delay::LinkDelay;
 use crate::storage::decisions::Decisions;
 use crate::storage::revisions::Revisions;
 pub(super) use output::{AccountEvent, ConversationsEvent, LinkEvent, Output, Session, StoreEvent};
@@ -111,8 +111,8 @@ impl Io {
         self.now.clock_ms
     }
 
-    pub(super) fn patience(&self) -> Patience {
-        self.waits.patience
+    pub(super) fn link_delay(&self) -> LinkDelay {
+        self.waits.link_delay
     }
 
     /// Returns whether a command with this deadline has timed out. If not, the client wakes then.

@@ -1,6 +1,6 @@
-//! The state of the link that the time-outs of all parts follow.
+//! The state of the link that the timeouts of all parts follow.
 
-use crate::requests::patience::Patience;
+use crate::requests::link_delay::LinkDelay;
 
 /// The rate of the narrowest link, 16 kbit/s, without the headers of its packets.
 const BYTES_PER_S: u64 = 1_500;
@@ -17,7 +17,7 @@ const LONG_BYTES: usize = 256;
 
 #[derive(Debug, Default)]
 pub(crate) struct Waits {
-    pub(crate) patience: Patience,
+    pub(crate) link_delay: LinkDelay,
     /// When the narrowest link would have begun and ended to carry the unanswered bytes.
     sending: (u64, u64),
     /// When a piece of a long answer has last arrived, or when a long request will have arrived.
@@ -29,7 +29,7 @@ impl Waits {
         let (from_ms, until_ms) = if self.sending.1 > now_ms { self.sending } else { (now_ms, now_ms) };
         self.sending = (from_ms, (until_ms + bytes as u64 * 1_000 / BYTES_PER_S).min(now_ms + MAX_SENDING_MS));
         // The answer to a long request cannot begin before that request has arrived.
-        if bytes as u64 >= BYTES_PER_S && self.patience.round_trip_ms() > 0 {
+        if bytes as u64 >= BYTES_PER_S && self.link_delay.round_trip_ms() > 0 {
             self.flowed_ms = Some(self.sending.1);
         }
     }
@@ -45,7 +45,7 @@ impl Waits {
 
     /// Notes received bytes. On a slow link, an answer also waits behind the other streams.
     pub(super) fn received(&mut self, bytes: usize, is_answer: bool, now_ms: u64) {
-        if bytes >= LONG_BYTES && (is_answer || self.patience.round_trip_ms() > 0) {
+        if bytes >= LONG_BYTES && (is_answer || self.link_delay.round_trip_ms() > 0) {
             self.flowed_ms = self.flowed_ms.max(Some(now_ms));
         }
     }
@@ -53,6 +53,6 @@ impl Waits {
     /// Returns when a command times out whose deadline on a good link is `deadline_ms`.
     pub(crate) fn extend(&self, deadline_ms: u64) -> u64 {
         let flowing_ms = self.flowed_ms.map_or(0, |flowed_ms| flowed_ms + RECORD_MS);
-        flowing_ms.clamp(deadline_ms, deadline_ms + MAX_FLOWING_MS) + self.patience.allow_ms(0, COMMAND_TRIPS)
+        flowing_ms.clamp(deadline_ms, deadline_ms + MAX_FLOWING_MS) + self.link_delay.allow_ms(0, COMMAND_TRIPS)
     }
 }

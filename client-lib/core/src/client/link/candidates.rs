@@ -29,7 +29,7 @@ const CANDIDATES: usize = 4;
 /// The pause between heartbeats while a candidate races a silent session: less than a handshake,
 /// and within the ten datagrams a second that a server takes.
 const RACE_EVERY_MS: u64 = 125;
-/// Time-out of a try of QUIC after a failed one: two retransmissions. A long try costs 15 kB.
+/// Timeout of a try of QUIC after a failed one: two retransmissions. A long try costs 15 kB.
 const RETRY_QUIC_MS: u64 = 2_000;
 /// How many short sessions in a row follow `GoAway` at once: one for each node of a usual cluster.
 const PROMPT_MOVES: u32 = 3;
@@ -403,7 +403,7 @@ impl Link {
         let has_begun = connection.control.is_some();
         connection.deadline_ms = io.now_ms() + self.time_outs().handshake_ms(CONNECT_NEXT_MS);
         if is_try {
-            connection.fallback = Fallback::Due(io.now_ms() + self.time_outs().patience().allow_ms(HEAD_START_MS, 1));
+            connection.fallback = Fallback::Due(io.now_ms() + self.time_outs().link_delay().allow_ms(HEAD_START_MS, 1));
         }
         self.connections.current = Some(connection);
         io.act(Action::Connection(ConnectionState::Connecting));

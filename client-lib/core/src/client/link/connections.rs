@@ -105,7 +105,7 @@ pub(super) struct Connections {
     pub(super) was_reached: bool,
     /// The time of the last complete handshake on this network, or 0.
     pub(super) last_handshake_ms: u64,
-    /// Since when the network seems to wait for a log-in.
+    /// Since when the network seems to wait for a login.
     pub(super) portal_ms: Option<u64>,
     /// When to connect next, and where.
     pub(super) retry: Option<(u64, String)>,

@@ -23,7 +23,7 @@ use crate::storage::store::Fact;
 use crate::types::{Carrier, ConnectionState};
 
 /// The head start from the handshake to `Welcome`. A busy server is more likely than a network that
-/// drops UDP only now, so it is as long as the patience with a silent node.
+/// drops UDP only now, so it is as long as the timeout for a silent node.
 const AFTER_HANDSHAKE_MS: u64 = TRY_OTHERS_MS;
 /// How long a browser's first attempt waits for the certificate's hash before the head start:
 /// an HTTPS request on a slow mobile network.
@@ -93,7 +93,7 @@ impl Link {
             }
             // After failures, the browser may hold WebTransport back.
             Carriers::Both if self.is_browser => Fallback::Due(io.now_ms()),
-            Carriers::Both => Fallback::Due(io.now_ms() + self.time_outs().patience().allow_ms(HEAD_START_MS, 1)),
+            Carriers::Both => Fallback::Due(io.now_ms() + self.time_outs().link_delay().allow_ms(HEAD_START_MS, 1)),
             Carriers::Only(_) => Fallback::None,
         }
     }
@@ -107,7 +107,7 @@ impl Link {
 
     /// Gives QUIC more time, because its handshake is complete, or gets on over a slow link.
     pub(super) fn delay_fallback(&mut self, io: &mut Io, id: ConnectionId) {
-        let at_ms = io.now_ms() + self.time_outs().patience().allow_ms(AFTER_HANDSHAKE_MS, 2);
+        let at_ms = io.now_ms() + self.time_outs().link_delay().allow_ms(AFTER_HANDSHAKE_MS, 2);
         // The `Welcome` over WebTransport takes as long as the handshake of a WebSocket. On a slow
         // link, each handshake delays the other one.
         let ends_race = (self.is_browser || self.time_outs().lag_ms > 0) && !self.connections.udp.is_blocked();

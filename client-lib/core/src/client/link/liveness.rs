@@ -12,7 +12,7 @@ use crate::connection::path::LIVELY_MS;
 
 /// The least wait for the answer to a heartbeat on a connection that cannot move: enough for one
 /// retransmission of TCP.
-const FIXED_PATIENCE_MS: u64 = 700;
+const FIXED_TIMEOUT_MS: u64 = 700;
 /// How long heartbeats may be quiet after an answer. QUIC also acknowledges for a session that
 /// hangs. This costs six packets in an hour.
 const QUIET_FOR_MS: u64 = 600_000;
@@ -194,9 +194,9 @@ impl Link {
     }
 
     /// Returns how long a single heartbeat may stay unanswered before another connection is tried.
-    fn patience_ms(&self, now_ms: u64) -> Option<u64> {
+    fn timeout_ms(&self, now_ms: u64) -> Option<u64> {
         let is_lively = self.roaming.checks.is_active_since(now_ms.saturating_sub(LIVELY_MS + TRY_OTHERS_MS));
-        let least_ms = if self.is_fixed() { FIXED_PATIENCE_MS } else { is_lively.then_some(TRY_OTHERS_MS)? };
+        let least_ms = if self.is_fixed() { FIXED_TIMEOUT_MS } else { is_lively.then_some(TRY_OTHERS_MS)? };
         let slow_ms = self.liveness.round_trip_ms.map_or(TRY_OTHERS_MS, |round_trip_ms| 2 * round_trip_ms);
         self.is_attentive().then_some(least_ms.max(slow_ms))
     }
@@ -219,7 +219,7 @@ impl Link {
         let usual_ms = self.time_outs().usual_silence_ms(io);
         let probe_ms = self.time_outs().probe_ms(io);
         let awaited_ms = self.liveness.awaited_ms();
-        let patience_ms = self.patience_ms(now_ms).map(|patience_ms| patience_ms.max(usual_ms));
+        let timeout_ms = self.timeout_ms(now_ms).map(|timeout_ms| timeout_ms.max(usual_ms));
         let long_ms = TRY_OTHERS_MS.max(usual_ms);
         let allows_quiet = self.sees_acknowledgements && !is_fixed && self.liveness.allows_quiet(now_ms);
         let Liveness { beats, asked_ms, checking_ms, heard_ms, prompt_ms, failover, timed_ms, .. } = &mut self.liveness;
@@ -245,7 +245,7 @@ impl Link {
                 return None;
             }
             let since_ms = beats.unanswered_since_ms()?;
-            (beats.newest_unanswered_ms()? == since_ms).then_some(since_ms + patience_ms? * 3 / 5)
+            (beats.newest_unanswered_ms()? == since_ms).then_some(since_ms + timeout_ms? * 3 / 5)
         };
         if repeat_ms(beats).is_some_and(|repeat_ms| repeat_ms <= now_ms) {
             beats.send_now(now_ms);
@@ -256,7 +256,7 @@ impl Link {
             beats.sent_quiet();
         }
         let check_ms = if beat == Beat::Wait { check_ms } else { None };
-        let overdue_ms = beats.unanswered_since_ms().zip(patience_ms).map(|(since_ms, wait_ms)| since_ms + wait_ms);
+        let overdue_ms = beats.unanswered_since_ms().zip(timeout_ms).map(|(since_ms, wait_ms)| since_ms + wait_ms);
         let should_try =
             beats.should_try_others(silent_since_ms, now_ms) || overdue_ms.is_some_and(|at_ms| at_ms <= now_ms);
         let tries_others = should_try && failover.allows_attempt(*heard_ms, *prompt_ms, now_ms);

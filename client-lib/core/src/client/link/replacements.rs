@@ -45,7 +45,7 @@ impl Link {
         if self.connections.replacements.last_ms == io.now_ms() {
             return self.connections.replacements.useless > 0;
         }
-        let is_early = since_ms < welcomed_at_ms + self.time_outs().patience().allow_ms(STABLE_MS / 2, 3);
+        let is_early = since_ms < welcomed_at_ms + self.time_outs().link_delay().allow_ms(STABLE_MS / 2, 3);
         let was_useless = is_early && !self.roaming.checks.is_active_since(self.connections.replacements.last_ms);
         self.connections.replacements.replaced(was_useless, io.now_ms());
         was_useless

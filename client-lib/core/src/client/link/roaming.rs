@@ -1,24 +1,24 @@
 //! Keeps the session going while the device moves: changes of the network, sleep, mappings that a
 //! NAT forgets ([`path`](crate::connection::path)), and outages
-//! ([`knock`](crate::connection::knock)).
+//! ([`probe`](crate::connection::probe)).
 
 use super::Link;
 use crate::client::io::{Io, LinkEvent, Output};
 use crate::client::{Action, ConnectionId, Now, TraceEvent};
-use crate::connection::knock::{KnockId, Knocks};
 use crate::connection::nodes::Nodes;
 use crate::connection::path::{Checks, SHORTEST_MS};
-use crate::requests::patience::SLOW_ROUND_TRIP_MS;
+use crate::connection::probe::{ProbeId, Probes};
+use crate::requests::link_delay::SLOW_ROUND_TRIP_MS;
 use crate::types::Carrier;
 
 /// A report of the app within this time is about the change that the shell has noticed.
 const SAME_CHANGE_MS: u64 = 2_000;
 /// The machine has slept if the user's clock has gained this much. Corrections are smaller.
 pub const SLEPT_MS: u64 = 5_000;
-/// How many nodes get a wide knock: one of three works in every cluster that works.
-const KNOCKED_NODES: usize = 3;
+/// How many nodes get a wide probe: one of three works in every cluster that works.
+const PROBED_NODES: usize = 3;
 /// After an outage, the session has this time and three round trips to answer: enough for one lost
-/// packet. Otherwise the time-outs of QUIC or TCP hold it back, and a new connection is faster.
+/// packet. Otherwise the timeouts of QUIC or TCP hold it back, and a new connection is faster.
 const REVIVE_MS: u64 = 300;
 /// How long after a heartbeat the signs of a lost mapping arrive: two slow round trips. An event is
 /// late if it is older than this.
@@ -27,7 +27,7 @@ const SIGNS_MS: u64 = 1_500;
 #[derive(Debug, Default)]
 pub(super) struct Roaming {
     pub(super) checks: Checks,
-    pub(super) knocks: Knocks,
+    pub(super) probes: Probes,
     /// When the shell has noticed a change that the app has not reported yet.
     noticed_ms: Option<u64>,
     /// When the last heartbeat after a long silence was sent, and the length of this silence.
@@ -37,10 +37,10 @@ pub(super) struct Roaming {
 }
 
 impl Roaming {
-    /// Returns all nodes. The first one gets each knock.
-    fn knocked_nodes(&self, nodes: &Nodes) -> Vec<String> {
+    /// Returns all nodes. The first one gets each probe.
+    fn probed_nodes(&self, nodes: &Nodes) -> Vec<String> {
         let mut nodes = nodes.home_first();
-        if let Some(at) = nodes.iter().position(|node| Some(node) == self.knocks.node()) {
+        if let Some(at) = nodes.iter().position(|node| Some(node) == self.probes.node()) {
             nodes.swap(0, at);
         }
         nodes
@@ -94,8 +94,8 @@ impl Link {
         io.trace(TraceEvent::NetworkChanged);
         (self.roaming.after_silence, self.roaming.reviving) = (None, None);
         if self.is_browser {
-            // The unanswered knocks say nothing about the new network.
-            self.roaming.knocks.stop();
+            // The unanswered probes say nothing about the new network.
+            self.roaming.probes.stop();
         }
         self.connections.nodes.hurry();
         self.leave_network(io);
@@ -108,7 +108,7 @@ impl Link {
         self.connections.hurry(io);
     }
 
-    /// Checks the path if the machine has slept since `before`. Time-outs have stood still
+    /// Checks the path if the machine has slept since `before`. Timeouts have stood still
     /// meanwhile, so the client cannot know whether the server still has its session.
     pub(crate) fn notice_sleep(&mut self, io: &mut Io, before: Now) {
         let passed_ms = io.now_ms().saturating_sub(before.clock_ms);
@@ -140,7 +140,7 @@ impl Link {
         }
     }
 
-    /// Knocks while the user waits for the server, and replaces a session that stays silent after
+    /// Probes while the user waits for the server, and replaces a session that stays silent after
     /// an outage.
     pub(crate) fn advance_roaming(&mut self, io: &mut Io) {
         let now_ms = io.now_ms();
@@ -149,7 +149,7 @@ impl Link {
         let since_ms = if is_wanted && !self.time_outs().is_measuring() { since_ms } else { None };
         let Some(since_ms) = since_ms else {
             self.roaming.reviving = None;
-            return self.roaming.knocks.stop();
+            return self.roaming.probes.stop();
         };
         if let Some((back_ms, deadline_ms, node)) = self.roaming.reviving.take()
             && self.session().is_some()
@@ -157,7 +157,7 @@ impl Link {
         {
             if deadline_ms <= now_ms {
                 self.replace_connection(io, node);
-                // The new connection has time-outs of its own.
+                // The new connection has timeouts of its own.
                 io.wake_at(now_ms);
             } else {
                 self.roaming.reviving = Some((back_ms, deadline_ms, node));
@@ -165,32 +165,32 @@ impl Link {
             }
         }
         let random = io.random();
-        if let Some(knock) = self.roaming.knocks.poll(since_ms, self.time_outs().usual_silence_ms(io), now_ms, random) {
+        if let Some(probe) = self.roaming.probes.poll(since_ms, self.time_outs().usual_silence_ms(io), now_ms, random) {
             let carrier = self.likely_carrier();
-            // On a slow link without UDP, the knocks would hold up the WebSocket.
+            // On a slow link without UDP, the probes would hold up the WebSocket.
             let is_spared = carrier == Carrier::Quic && self.connections.has_reached_tcp();
             let count = if is_spared {
-                usize::from(knock.is_wide)
-            } else if knock.is_wide {
-                KNOCKED_NODES
+                usize::from(probe.is_wide)
+            } else if probe.is_wide {
+                PROBED_NODES
             } else {
                 1
             };
-            for node in self.roaming.knocked_nodes(&self.connections.nodes).into_iter().take(count) {
-                io.act(Action::Knock { id: knock.id, node, carrier });
+            for node in self.roaming.probed_nodes(&self.connections.nodes).into_iter().take(count) {
+                io.act(Action::Probe { id: probe.id, node, carrier });
             }
         }
-        io.wake_at(self.roaming.knocks.due_ms().unwrap_or(u64::MAX));
+        io.wake_at(self.roaming.probes.due_ms().unwrap_or(u64::MAX));
     }
 
-    pub(crate) fn knock_answered(&mut self, io: &mut Io, id: KnockId, node: String) {
+    pub(crate) fn probe_answered(&mut self, io: &mut Io, id: ProbeId, node: String) {
         let now_ms = io.now_ms();
         let random = io.random();
-        let is_other = self.roaming.knocked_nodes(&self.connections.nodes).first() != Some(&node);
-        let Some(sent_ms) = self.roaming.knocks.answered(id, &node, is_other, now_ms, random) else {
+        let is_other = self.roaming.probed_nodes(&self.connections.nodes).first() != Some(&node);
+        let Some(sent_ms) = self.roaming.probes.answered(id, &node, is_other, now_ms, random) else {
             return self.connections.lengthen_attempts(self.time_outs().handshake_ms(0));
         };
-        // A slow link loses knocks while it is full, and its connections still get on.
+        // A slow link loses probes while it is full, and its connections still get on.
         let usual_ms = self.time_outs().usual_silence_ms(io);
         let usual_ms = if self.time_outs().lag_ms > 0 && now_ms < sent_ms + SLOW_ROUND_TRIP_MS { 0 } else { usual_ms };
         io.trace(TraceEvent::Reachable { node: node.clone() });

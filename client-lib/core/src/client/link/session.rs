@@ -31,14 +31,14 @@ const EARLY_MS: u64 = 1_000;
 /// device must not replace each other in a tight loop.
 const REPLACED_MS: u64 = 5_000;
 /// Bound of the wait after an attempt that timed out in a tunnel. It is for shells that cannot
-/// knock: their next attempt must begin before TCP would have repeated its first packet.
+/// probe: their next attempt must begin before TCP would have repeated its first packet.
 const TUNNEL_WAIT_MS: u64 = 250;
 /// A connection that cannot move, and breaks after this time, has probably lost its network. Its
 /// successor skips the backoff, which costs a faulty server at most one handshake in this time.
 const WORKED_MS: u64 = 2_000;
-/// Bound of the wait behind a portal. Nothing reports its end, because a portal answers knocks.
+/// Bound of the wait behind a portal. Nothing reports its end, because a portal answers probes.
 const PORTAL_WAIT_MS: u64 = 4_000;
-/// How long this bound holds: the time for a log-in. The foreign certificate may be the server's.
+/// How long this bound holds: the time for a login. The foreign certificate may be the server's.
 const PORTAL_MS: u64 = 600_000;
 
 impl Link {
@@ -76,7 +76,7 @@ impl Link {
             io.wake_at(deadline_ms);
         }
         self.advance_goodbye(io);
-        io.waits.patience = self.time_outs().patience();
+        io.waits.link_delay = self.time_outs().link_delay();
     }
 
     pub(crate) fn connected(&mut self, io: &mut Io, id: ConnectionId, early: Option<Early>, account: &AccountRow) {
@@ -86,7 +86,7 @@ impl Link {
             self.progressed(io, id, true);
             self.delay_fallback(io, id);
         }
-        let early_ms = self.time_outs().patience().allow_ms(EARLY_MS, 1);
+        let early_ms = self.time_outs().link_delay().allow_ms(EARLY_MS, 1);
         let Some(connection) = self.connections.get_mut(id) else { return };
         connection.is_early = early.is_some();
         match early {
@@ -193,7 +193,7 @@ impl Link {
         io.trace(connected);
         (self.connections.time_outs, self.connections.knows_network) = (0, true);
         self.connections.was_on_websocket = carrier == Carrier::WebSocket;
-        self.roaming.knocks.stop();
+        self.roaming.probes.stop();
         self.sessions += 1;
         io.progress.restart_all(now_ms);
         self.begin_heartbeats(io, heartbeat_ms);
@@ -247,7 +247,7 @@ impl Link {
         }
     }
 
-    /// Notes whether the network seems to wait for a log-in.
+    /// Notes whether the network seems to wait for a login.
     pub(crate) fn set_portal(&mut self, io: &Io, is_portal: bool) {
         self.connections.portal_ms = is_portal.then(|| self.connections.portal_ms.unwrap_or(io.now_ms()));
     }
@@ -361,7 +361,7 @@ impl Link {
             self.connections.time_outs = self.connections.time_outs.wrapping_add(1);
             self.connections.was_reached = lost.steps > 0;
         }
-        if code == ErrorCode::Timeout && self.roaming.knocks.is_in_tunnel(io.now_ms()) {
+        if code == ErrorCode::Timeout && self.roaming.probes.is_in_tunnel(io.now_ms()) {
             return Attempt { wait_ms: next.wait_ms % TUNNEL_WAIT_MS, ..next };
         }
         next

@@ -14,7 +14,7 @@ use crate::error::Error;
 use crate::types::ConnectionState;
 
 const GOODBYE_MS: u64 = 500;
-/// Time-out for reads and writes after the goodbye. iOS gives an app about 5 s before it suspends
+/// Timeout for reads and writes after the goodbye. iOS gives an app about 5 s before it suspends
 /// it.
 const SETTLE_MS: u64 = 2_000;
 

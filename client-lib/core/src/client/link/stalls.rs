@@ -15,7 +15,7 @@ use super::connections::Connection;
 use super::time_outs::TimeOuts;
 use crate::client::io::{Io, Stall};
 use crate::connection::heartbeat::TRY_OTHERS_MS;
-use crate::requests::patience::MAX_PATIENCE_MS;
+use crate::requests::link_delay::MAX_TIMEOUT_MS;
 
 /// The least wait. A healthy cluster in three regions answers within 2 s. The waits at two stuck
 /// nodes in a row take less than 10 s.
@@ -119,8 +119,8 @@ impl Stalls {
     /// to a quarter.
     fn wait_ms(&mut self, io: &mut Io) -> u64 {
         let usual_ms = STALL_MS.max(2 * io.progress.answer_ms(io.now_ms()));
-        let grown_ms = usual_ms.max(Backoff::new(STALL_MS * 3 / 4, MAX_PATIENCE_MS).delay(self.moves));
-        let wait_ms = grown_ms.min(MAX_PATIENCE_MS);
+        let grown_ms = usual_ms.max(Backoff::new(STALL_MS * 3 / 4, MAX_TIMEOUT_MS).delay(self.moves));
+        let wait_ms = grown_ms.min(MAX_TIMEOUT_MS);
         wait_ms + wait_ms * (*self.random.get_or_insert_with(|| io.random()) % 256) / 1_024
     }
 }

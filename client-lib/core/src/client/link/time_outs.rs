@@ -3,10 +3,10 @@
 //! A short attempt leaves a dead node soon, and finds the end of a tunnel. Only a long one gets
 //! through a slow link. Four things make an attempt longer:
 //!
-//! - **The round trip**, from heartbeats, handshakes and late answers to knocks.
+//! - **The round trip**, from heartbeats, handshakes and late answers to probes.
 //! - **Each step of its handshake** that the shell reports.
 //! - **The last handshake**, which is long on a narrow link, however short the round trip is.
-//! - **Earlier time-outs**, because a link may be too slow for any measurement.
+//! - **Earlier timeouts**, because a link may be too slow for any measurement.
 
 use super::Link;
 use super::browser::TUNNEL_ATTEMPT_MS;
@@ -16,13 +16,13 @@ use crate::client::ConnectionId;
 use crate::client::io::{Io, RECORD_MS};
 use crate::connection::carriers::HEAD_START_MS;
 use crate::connection::heartbeat::PROBE_MS;
-use crate::connection::knock::Knocks;
-use crate::requests::patience::{Patience, SLOW_ROUND_TRIP_MS, Slowness};
+use crate::connection::probe::Probes;
+use crate::requests::link_delay::{LinkDelay, SLOW_ROUND_TRIP_MS, Slowness};
 use crate::types::Carrier;
 
-/// Time-out of an attempt: several retransmissions on a bad mobile network.
+/// Timeout of an attempt: several retransmissions on a bad mobile network.
 pub(super) const CONNECT_MS: u64 = 10_000;
-/// Time-out of an attempt if there are other nodes to try. It is enough for an answer to the first
+/// Timeout of an attempt if there are other nodes to try. It is enough for an answer to the first
 /// packet or to its first retransmission, 1 s later.
 ///
 /// A candidate must send its `Welcome` within this time. The session still works until then, but
@@ -37,15 +37,15 @@ const HANDSHAKE_TRIPS: u64 = 3;
 const NEW_NETWORK_ATTEMPTS: u32 = 5;
 /// One in this many attempts in a tunnel is long, in case the network is only very slow. It is a
 /// prime, so that each node gets its turn.
-const PATIENT_EVERY: u32 = 11;
-/// The time-outs after which QUIC gets long attempts also where UDP was blocked, if TCP fails. The
+const LONG_EVERY: u32 = 11;
+/// The timeouts after which QUIC gets long attempts also where UDP was blocked, if TCP fails. The
 /// backoff is as long by then.
 const ALONE_AFTER: u32 = 5;
 /// A longer measurement is an outage, and not a round trip.
 const MAX_ROUND_TRIP_MS: u64 = 10_000;
 /// How long a busy server may take from the handshake to `Welcome`, on a good link.
 const WELCOME_MS: u64 = 10_000;
-/// Limit of the wait for a heartbeat. After three of them, the idle time-out ends the connection.
+/// Limit of the wait for a heartbeat. After three of them, the idle timeout ends the connection.
 const MAX_PROBE_MS: u64 = 20_000;
 
 /// The round trip of the link: the smaller one of two measurements that do not overlap. So one lost
@@ -72,9 +72,9 @@ impl RoundTrip {
     }
 }
 
-/// The facts from which the time-outs follow.
+/// The facts from which the timeouts follow.
 pub(crate) struct TimeOuts<'a> {
-    /// The round trip of a slow link, and 0 for a link that the base time-outs fit.
+    /// The round trip of a slow link, and 0 for a link that the base timeouts fit.
     pub(super) lag_ms: u64,
     /// The carrier that probably works.
     carrier: Carrier,
@@ -82,15 +82,15 @@ pub(crate) struct TimeOuts<'a> {
     is_browser: bool,
     sessions: u64,
     connections: &'a Connections,
-    knocks: &'a Knocks,
+    probes: &'a Probes,
     liveness: &'a Liveness,
 }
 
 impl TimeOuts<'_> {
-    pub(crate) fn patience(&self) -> Patience {
-        let mut patience = Patience::default();
-        patience.measured(self.lag_ms);
-        patience
+    pub(crate) fn link_delay(&self) -> LinkDelay {
+        let mut link_delay = LinkDelay::default();
+        link_delay.measured(self.lag_ms);
+        link_delay
     }
 
     pub(crate) fn slowness(&self, io: &Io) -> Slowness {
@@ -102,51 +102,51 @@ impl TimeOuts<'_> {
     }
 
     /// Returns whether one of the first two attempts at a cluster is under way. The link may be
-    /// slow, and knocks over UDP would hold up the handshake that shows this.
+    /// slow, and probes over UDP would hold up the handshake that shows this.
     pub(super) fn is_measuring(&self) -> bool {
         let Connections { current, nodes, time_outs, .. } = self.connections;
         let is_first = self.sessions == 0 && *time_outs < 2 && current.is_some();
         is_first && nodes.count() > 1 && self.carrier == Carrier::Quic && !self.is_browser
     }
 
-    /// Returns the time-out of a handshake that gets `base_ms` on a good link.
+    /// Returns the timeout of a handshake that gets `base_ms` on a good link.
     pub(super) fn handshake_ms(&self, base_ms: u64) -> u64 {
-        self.patience().allow_ms(base_ms, HANDSHAKE_TRIPS)
+        self.link_delay().allow_ms(base_ms, HANDSHAKE_TRIPS)
     }
 
-    /// Returns the time-out of a candidate for a silent or broken connection.
+    /// Returns the timeout of a candidate for a silent or broken connection.
     pub(super) fn replace_ms(&self) -> u64 {
         let slow_ms = 5 * self.liveness.round_trip_ms.unwrap_or(0);
         self.handshake_ms(if self.is_fixed { slow_ms.clamp(REPLACE_MS, CONNECT_MS) } else { CONNECT_NEXT_MS })
     }
 
-    /// Returns the time-out of an attempt.
+    /// Returns the timeout of an attempt.
     pub(super) fn connect_ms(&self, io: &Io) -> u64 {
-        let knocks = self.knocks;
+        let probes = self.probes;
         let time_outs = self.connections.time_outs;
         let nodes = u32::try_from(self.connections.nodes.count()).unwrap_or(1).max(1);
         // 12, 24 and 48 s, in turn: the first packet of a long attempt is repeated rarely.
-        let long_ms = |turn: u32| Patience::default().after(2 + turn % 3).allow_ms(CONNECT_NEXT_MS, 0);
-        // A proxy may answer a knock over TCP. Other answers show that only the node was at fault.
-        let is_fast = knocks.is_reachable() && self.lag_ms == 0 && self.carrier == Carrier::Quic;
+        let long_ms = |turn: u32| LinkDelay::default().after(2 + turn % 3).allow_ms(CONNECT_NEXT_MS, 0);
+        // A proxy may answer a probe over TCP. Other answers show that only the node was at fault.
+        let is_fast = probes.is_reachable() && self.lag_ms == 0 && self.carrier == Carrier::Quic;
         let is_narrow = self.connections.replacements.is_narrow(io.now_ms());
-        let is_patient = time_outs % PATIENT_EVERY == PATIENT_EVERY - 1;
+        let is_long = time_outs % LONG_EVERY == LONG_EVERY - 1;
         let is_new = !self.connections.knows_network && time_outs < NEW_NETWORK_ATTEMPTS;
-        let is_in_tunnel = !is_new && knocks.is_in_tunnel(io.now_ms());
+        let is_in_tunnel = !is_new && probes.is_in_tunnel(io.now_ms());
         self.handshake_ms(if time_outs > 0 && self.connections.was_reached && !is_fast {
             long_ms((time_outs - 1) / 2)
         } else if is_narrow || (time_outs == 1 && is_new && !is_fast) {
             long_ms(0)
         } else if is_in_tunnel
             && self.is_browser
-            && knocks.unanswered() > 1
-            && (self.connections.knows_network || !is_patient)
+            && probes.unanswered() > 1
+            && (self.connections.knows_network || !is_long)
         {
-            // A network that is only slow answers a knock in the end: the browser keeps its socket.
+            // A network that is only slow answers a probe in the end: the browser keeps its socket.
             TUNNEL_ATTEMPT_MS
         } else if is_in_tunnel && self.sessions > 0 {
-            let turn = time_outs / PATIENT_EVERY;
-            match (is_patient, turn % 4) {
+            let turn = time_outs / LONG_EVERY;
+            match (is_long, turn % 4) {
                 (false, _) => CONNECT_NEXT_MS,
                 (true, 1) => long_ms(1),
                 (true, _) => CONNECT_MS,
@@ -160,16 +160,16 @@ impl TimeOuts<'_> {
         })
     }
 
-    /// Returns the time-out of QUIC after its WebSocket has failed within `failed_ms`. The node may
+    /// Returns the timeout of QUIC after its WebSocket has failed within `failed_ms`. The node may
     /// be dead or restarting, and the next WebSocket must not wait long.
     pub(super) fn alone_ms(&self, failed_ms: u64) -> u64 {
         let is_blocked = self.carrier == Carrier::WebSocket;
         let has_others = self.connections.nodes.count() > 1;
         let time_outs = self.connections.time_outs;
-        let is_even = (time_outs % PATIENT_EVERY).is_multiple_of(2);
-        let is_patient = if time_outs < ALONE_AFTER { !is_even && !is_blocked } else { is_even };
+        let is_even = (time_outs % LONG_EVERY).is_multiple_of(2);
+        let is_long = if time_outs < ALONE_AFTER { !is_even && !is_blocked } else { is_even };
         let base_ms = match (is_blocked, has_others) {
-            _ if is_patient => CONNECT_MS,
+            _ if is_long => CONNECT_MS,
             (true, true) => HEAD_START_MS,
             (false, false) => CONNECT_MS,
             _ => CONNECT_NEXT_MS,
@@ -177,10 +177,10 @@ impl TimeOuts<'_> {
         self.handshake_ms(base_ms.max(if failed_ms < SLOW_ROUND_TRIP_MS { 0 } else { 2 * failed_ms }))
     }
 
-    /// Returns the time-out of `Welcome`. On a slow link, it may wait behind the other streams.
+    /// Returns the timeout of `Welcome`. On a slow link, it may wait behind the other streams.
     pub(super) fn welcome_ms(&self) -> u64 {
         let time_outs = if self.lag_ms > 0 { self.connections.time_outs.min(1) } else { 0 };
-        self.patience().after(time_outs).allow_ms(WELCOME_MS, 3)
+        self.link_delay().after(time_outs).allow_ms(WELCOME_MS, 3)
     }
 
     /// Returns how long a silence says nothing, because the link is slow. 0 on a good link.
@@ -224,7 +224,7 @@ impl Connections {
 
 impl Link {
     pub(crate) fn time_outs(&self) -> TimeOuts<'_> {
-        let round_trip_ms = self.round_trip.estimate_ms.max(self.roaming.knocks.late_ms());
+        let round_trip_ms = self.round_trip.estimate_ms.max(self.roaming.probes.late_ms());
         TimeOuts {
             lag_ms: if round_trip_ms < SLOW_ROUND_TRIP_MS { 0 } else { round_trip_ms.min(MAX_ROUND_TRIP_MS) },
             carrier: self.likely_carrier(),
@@ -232,7 +232,7 @@ impl Link {
             is_browser: self.is_browser,
             sessions: self.sessions,
             connections: &self.connections,
-            knocks: &self.roaming.knocks,
+            probes: &self.roaming.probes,
             liveness: &self.liveness,
         }
     }

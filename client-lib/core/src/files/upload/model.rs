@@ -5,7 +5,7 @@ use rand_chacha::rand_core::{Rng as _, SeedableRng as _};
 
 use super::tests::refusal;
 use super::*;
-use crate::requests::patience::SLOW_ROUND_TRIP_MS;
+use crate::requests::link_delay::SLOW_ROUND_TRIP_MS;
 
 const POST: Owner = Owner::Post(LocalId(1));
 const PORTALS: [u16; 15] = [200, 201, 204, 302, 400, 401, 403, 404, 409, 410, 413, 416, 422, 502, 503];
@@ -92,7 +92,7 @@ fn rove_10_3_7_uploads_outlast_portals_and_fit_the_limit_of_a_proxy() {
         let mut world = World { round_trip_ms, bytes_a_ms, proxy, ..World::default() };
         world.uploads.round_trip(0, round_trip_ms);
         if round_trip_ms >= SLOW_ROUND_TRIP_MS {
-            world.uploads.patience.measured(round_trip_ms);
+            world.uploads.link_delay.measured(round_trip_ms);
         }
         let piece = limit.min(80 * bytes_a_ms.max(100));
         world.add(60 * piece);

@@ -5,13 +5,13 @@ use rove_protocol::registry::ErrorCode;
 use super::HttpRequest;
 use crate::error::Error;
 
-/// The least wait before a call goes to another node: twice a log-in at a cluster in three regions.
+/// The least wait before a call goes to another node: twice a login at a cluster in three regions.
 const HANG_MS: u64 = 4_000;
 /// The calls that change something, and whose repeat has the same result.
 const REPEATABLE: [&str; 5] = ["/v1/sign-up", "/v1/log-in", "/v1/log-in/oidc", "/v1/refresh", "/v1/transfer-token"];
 
-/// Returns how many of `nodes` a request may leave early: as many as may be sick. The next one gets
-/// the full time-out, so an overloaded cluster receives few repeats.
+/// Returns how many of `nodes` a request may leave early: as many as may be degraded. The next one
+/// gets the full timeout, so an overloaded cluster receives few repeats.
 pub(crate) fn early_moves(nodes: usize) -> usize {
     if nodes > 1 { ((nodes - 1) / 2).clamp(1, 2) } else { 0 }
 }
@@ -24,7 +24,7 @@ pub fn is_fault_of_node(error: &Error) -> bool {
 
 /// The nodes for one call, best first.
 ///
-/// The shell must close a request before it sends the next one. A log-in that is still open may
+/// The shell must close a request before it sends the next one. A login that is still open may
 /// replace the secrets of its repeat (ROVE-7.1-4).
 #[derive(Debug, Clone)]
 pub struct Route {
@@ -48,7 +48,7 @@ impl Route {
     }
 
     /// Returns how long to wait for an answer on a good link, before the call goes to another node.
-    /// `None` if the request gets its full time-out.
+    /// `None` if the request gets its full timeout.
     pub fn hang_ms(&self) -> Option<u64> {
         (self.early_moves > 0 && self.nodes.len() > 1).then_some(self.wait_ms)
     }
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn a_call_leaves_only_as_many_nodes_early_as_may_be_sick() {
+    fn a_call_leaves_only_as_many_nodes_early_as_may_be_degraded() {
         let counts = ["a", "ab", "abc", "abcde", "abcdefghi"].map(|nodes| visits("POST", "/v1/log-in", nodes, 0).len());
         assert_eq!(counts, [1, 2, 2, 3, 3]);
         for path in ["/v1/devices", "/v1/export?after=a"] {

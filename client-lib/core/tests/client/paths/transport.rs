@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub(super) const PACKET: usize = 1_200;
 /// The first window, in packets (RFC 9002).
 const WINDOW: usize = 10;
-/// The time-out of a packet before the first measurement (RFC 6298).
+/// The timeout of a packet before the first measurement (RFC 6298).
 const FIRST_REPEAT_MS: u64 = 1_000;
 
 /// A packet: its number, and its size.

@@ -6,7 +6,7 @@ use std::mem::take;
 use bytes::Bytes;
 use rove_client_core::client::{Action, Client, Command, ConnectionId, Event, Options, StreamId};
 use rove_client_core::connection::carriers::Carriers;
-use rove_client_core::connection::knock::KNOCK_MS;
+use rove_client_core::connection::probe::PROBE_ANSWER_MS;
 use rove_client_core::error::Outage;
 use rove_client_core::requests::reconnect::CAP_MS;
 use rove_client_core::storage::store::Loaded;
@@ -40,8 +40,8 @@ enum Arrival {
     Packet(ConnectionId, usize, usize, u64),
     Acknowledgement(ConnectionId, usize, usize, u64),
     Item(ConnectionId, Item),
-    /// A knock at a node, with its answer and its deadline.
-    Knock(Event, u64),
+    /// A probe of a node, with its answer and its deadline.
+    Probe(Event, u64),
     Event(Event),
 }
 
@@ -265,7 +265,7 @@ impl World {
                 self.send_packets(id, direction, lost);
             }
             Arrival::Item(id, item) => self.deliver(id, item),
-            Arrival::Knock(answer, deadline_ms) => {
+            Arrival::Probe(answer, deadline_ms) => {
                 if let Some(at_ms) = self.travel(DOWN, 30).filter(|at_ms| *at_ms < deadline_ms) {
                     self.at(at_ms, Arrival::Event(answer));
                 }
@@ -274,8 +274,8 @@ impl World {
         }
     }
 
-    /// A browser knocks with a request. Other shells take any TCP connection for an answer.
-    fn knock(&mut self, node: &str, carrier: Carrier, answer: Event) {
+    /// A browser probes with a request. Other shells take any TCP connection for an answer.
+    fn probe(&mut self, node: &str, carrier: Carrier, answer: Event) {
         let is_browser = self.device == Device::Browser;
         let carrier = if is_browser { WebSocket } else { carrier };
         if carrier == WebSocket && !is_browser && matches!(self.path.tcp, Tcp::Proxy | Tcp::Portal | Tcp::Status(_)) {
@@ -285,7 +285,7 @@ impl World {
         if let Some(at_ms) = arrival_ms
             && self.passes(node, carrier)
         {
-            self.at(at_ms, Arrival::Knock(answer, self.shell.now_ms + KNOCK_MS));
+            self.at(at_ms, Arrival::Probe(answer, self.shell.now_ms + PROBE_ANSWER_MS));
         }
     }
 
@@ -305,8 +305,8 @@ impl World {
         for action in take(&mut self.shell.actions) {
             match action {
                 Action::SendDatagram { connection, bytes } => self.datagram(connection, UP, Item::Heartbeat(bytes)),
-                Action::Knock { id, node, carrier } => {
-                    self.knock(&node.clone(), carrier, Event::KnockAnswered { id, node });
+                Action::Probe { id, node, carrier } => {
+                    self.probe(&node.clone(), carrier, Event::ProbeAnswered { id, node });
                 }
                 Action::Disconnect { connection, .. } => _ = self.flows.remove(&connection),
                 Action::Connection(ConnectionState::Closed { code }) => panic!("the client was closed: {code}"),

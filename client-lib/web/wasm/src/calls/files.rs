@@ -43,10 +43,10 @@ impl Call<'_> {
         }
     }
 
-    /// Returns the limit of a download's next range, and its time-out.
+    /// Returns the limit of a download's next range, and its timeout.
     pub(super) fn stride(&self, bytes: u64, took_ms: u64, time_outs: u32) -> (Option<u64>, u64) {
-        let patience = self.client.core().patience();
-        (slow_range(patience, bytes, took_ms), silence_ms(patience, time_outs))
+        let link_delay = self.client.core().link_delay();
+        (slow_range(link_delay, bytes, took_ms), silence_ms(link_delay, time_outs))
     }
 
     /// `rejected` is an access token that the server no longer accepts.

@@ -46,7 +46,7 @@ pub(crate) async fn has_keys(io: &Io) -> Result<bool> {
 pub(crate) async fn load(io: &Io) -> Result<Loaded> {
     let version = Map::new(io).scan_bytes(table(VERSION_TABLE), Order::Ascending, 1).await?;
     match version.first().map(|(_, value)| u32::from_bytes(value)) {
-        // No log-in has begun in this store.
+        // No login has begun in this store.
         None => return Ok(Loaded::default()),
         Some(Some(VERSION)) => {}
         Some(Some(1..VERSION)) => migrate(io).await?,
@@ -97,7 +97,7 @@ pub(crate) async fn write(io: &Io, changes: &[Change]) -> Result<()> {
     map.commit(changes.iter().any(Change::is_durable)).await
 }
 
-/// Deletes all rows but the pending logouts. With a writer, the store is then ready for a log-in.
+/// Deletes all rows but the pending logouts. With a writer, the store is then ready for a login.
 pub(crate) async fn reset(io: &Io, writer: Option<WriterId>) -> Result<()> {
     let mut map = Map::new(io);
     map.delete_bytes(vec![VERSION_TABLE]..vec![LOG_OUTS], false);

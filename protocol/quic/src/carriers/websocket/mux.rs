@@ -141,7 +141,7 @@ impl Mux {
         }
     }
 
-    /// Returns the shorter time-out of both ends. 0 means that the peer has none.
+    /// Returns the shorter timeout of both ends. 0 means that the peer has none.
     pub(super) fn idle_timeout(&self) -> Duration {
         let theirs = self.theirs.map(|theirs| theirs.idle_timeout_ms).filter(|ms| *ms > 0);
         Duration::from_millis(self.ours.idle_timeout_ms.min(theirs.unwrap_or(u64::MAX)))

@@ -27,9 +27,9 @@ use super::server::failure;
 use crate::edge::Hub;
 use crate::routing::{get, post, put};
 
-/// How long a request is repeated: many elections, but less than the time-out of the command.
+/// How long a request is repeated: many elections, but less than the timeout of the command.
 const RETRY_FOR: Duration = Duration::from_secs(10);
-/// Less than the shortest election time-out.
+/// Less than the shortest election timeout.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
 
 pub const PERSON: &str = "/v1/import/person";

@@ -237,7 +237,7 @@ impl Feed {
 
     /// Reads one page of a search, and puts its results and the rest of the search first.
     async fn search(&mut self, search: Search, rest: fn(Search) -> Due) -> Result<(), ErrorCode> {
-        let page = patiently(self.subscriber.account, || {
+        let page = retry_while_busy(self.subscriber.account, || {
             let mut search = search.clone();
             let hub = self.hub.clone();
             self.node.read(move |state| search.page(state, hub.published()).map(|found| (search, found)))
@@ -269,7 +269,9 @@ impl Feed {
     }
 
     async fn is_behind(&self, partition: PartitionId) -> Result<bool, ErrorCode> {
-        let row = patiently(self.subscriber.account, || self.node.read(move |state| read::partition(state, partition)));
+        let row = retry_while_busy(self.subscriber.account, || {
+            self.node.read(move |state| read::partition(state, partition))
+        });
         let row = control::state(row.await)?;
         Ok(self.cursors.after(partition) > MessageId::last(row.map_or(0, |row| row.last_hi)))
     }
@@ -279,7 +281,7 @@ impl Feed {
         let node = &self.node;
         let account = self.subscriber.account;
         let wants = Wants { previews: self.previews, now_ms: node.now_ms() };
-        let found = patiently(account, || {
+        let found = retry_while_busy(account, || {
             let wanted = conversations.to_vec();
             let published = batch.published.clone();
             let blocked = self.hub.blocked_by(account);
@@ -304,7 +306,7 @@ impl Feed {
         let mut names: Vec<AccountId> = found.notices.iter().flat_map(Notice::names).collect();
         names.sort_unstable();
         names.dedup();
-        let people = patiently(account, || {
+        let people = retry_while_busy(account, || {
             let names = names.clone();
             node.read_directory(move |directory| directory.accounts_shown_to(&[account], &names))
         });
@@ -320,7 +322,7 @@ impl Feed {
 }
 
 /// Repeats a read until the read pool has room for it.
-async fn patiently<T, F>(account: AccountId, read: impl Fn() -> F) -> Result<T, CallError>
+async fn retry_while_busy<T, F>(account: AccountId, read: impl Fn() -> F) -> Result<T, CallError>
 where
     F: Future<Output = Result<T, CallError>>,
 {

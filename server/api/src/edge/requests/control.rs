@@ -106,7 +106,7 @@ pub(super) fn accounts(found: Vec<AccountRow>) -> Accounts {
 pub(super) async fn watch(session: &Arc<Session>, watch: Watch) -> Reply<()> {
     let mut wanted: BTreeSet<AccountId> = watch.accounts.iter().map(|one| one.account).collect();
     let mut watched = session.subscriber.watched.lock().await;
-    // A back end joins every new conversation, and each would make all its watchers check again.
+    // A backend joins every new conversation, and each would make all its watchers check again.
     if let Some(backend) = policy::backend_of(session, session.account()).await? {
         wanted.remove(&backend);
     }

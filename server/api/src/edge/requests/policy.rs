@@ -1,4 +1,4 @@
-//! Reads the facts that [`rove_core::policy`] needs for a request, and finds a user's back end.
+//! Reads the facts that [`rove_core::policy`] needs for a request, and finds a user's backend.
 
 use rove_core::conversation::{ReadError, Standing, View, read};
 use rove_core::policy::{Action, common_backend};
@@ -55,7 +55,7 @@ pub(super) async fn view(session: &Session, id: ConversationId) -> Result<Option
     control::state(session.node.read(move |state| View::read(state, partition, id, account)).await)
 }
 
-/// Returns the back end of which `account` is a user.
+/// Returns the backend of which `account` is a user.
 pub(super) async fn backend_of(session: &Session, account: AccountId) -> Result<Option<AccountId>, ErrorCode> {
     let user = session.node.read_directory(move |rows| rows.app_user_of(account));
     Ok(control::directory(user.await)?.map(|user| user.backend))

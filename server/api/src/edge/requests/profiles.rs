@@ -80,7 +80,7 @@ pub(super) async fn describe(
     session.subscriber.profiles.accounts.lock().get_or_insert_default();
     let rows = control::search(session, wanted, find).await?;
     let backend = policy::backend_of(session, session.account()).await?;
-    // The search for a present group with the back end could read all past ones of the user.
+    // The search for a present group with the backend could read all past ones of the user.
     let others = rows.iter().map(|row| row.id).filter(|id| Some(*id) != backend).collect();
     let shown = entitlement::shown(session, others).await?;
     let now_ms = session.node.now_ms();

@@ -1,4 +1,4 @@
-//! The conversations of a back end, by the app's own keys.
+//! The conversations of a backend, by the app's own keys.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! `GET /v1/app/events`: all events of a back end's conversations, with a cursor.
+//! `GET /v1/app/events`: all events of a backend's conversations, with a cursor.
 
 use std::time::Duration;
 

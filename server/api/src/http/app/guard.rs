@@ -1,4 +1,4 @@
-//! Checks the key of a request, records the request, and provides its back end to the handler.
+//! Checks the key of a request, records the request, and provides its backend to the handler.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -43,7 +43,7 @@ pub(super) enum Load {
     File,
 }
 
-/// The back end that sends a request.
+/// The backend that sends a request.
 #[derive(Clone)]
 pub(super) struct Backend {
     pub(super) api: Api,
@@ -176,7 +176,7 @@ impl Backend {
         Err(ApiError::new(ErrorCode::Forbidden, message))
     }
 
-    /// Reads the directory. `work` also gets the account of the back end.
+    /// Reads the directory. `work` also gets the account of the backend.
     pub(super) async fn directory<T: Send + 'static>(
         &self,
         work: impl FnOnce(&dyn DirectoryRead, AccountId) -> Result<T, DirectoryError> + Send + 'static,

@@ -1,4 +1,4 @@
-//! Lets a back end read the messages of its conversations. Members notice nothing of this.
+//! Lets a backend read the messages of its conversations. Members notice nothing of this.
 
 use axum::Json;
 use rove_core::conversation::read;

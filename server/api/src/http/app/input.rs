@@ -1,4 +1,4 @@
-//! Extractors for the paths, bodies and pages of the routes for back ends.
+//! Extractors for the paths, bodies and pages of the routes for backends.
 
 use std::str::FromStr;
 

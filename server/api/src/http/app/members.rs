@@ -1,4 +1,4 @@
-//! The members of a back end's conversation.
+//! The members of a backend's conversation.
 
 use axum::Json;
 use axum::body::Body;
@@ -110,7 +110,7 @@ pub(super) async fn list_members(
     let size = page_size(query.limit)?;
     let after = AccountId(query.after.unwrap_or_default());
     let Place { partition, id, .. } = backend.place(&key).await?;
-    // One more row may be that of the back end, and another one shows that a page follows.
+    // One more row may be that of the backend, and another one shows that a page follows.
     let mut rows = backend.state(move |state| read::members(state, partition, id, after, size + 2)).await?;
     rows.retain(|(account, _)| *account != backend.account());
     let next = (rows.len() > size).then(|| rows[size - 1].0.0.to_string());

@@ -1,4 +1,4 @@
-//! Posts, edits and deletes messages for a back end, also in the name of a user.
+//! Posts, edits and deletes messages for a backend, also in the name of a user.
 //!
 //! As in [`crate::http::messages`], each idempotency key is a writer with a single post. These
 //! posts skip the check before delivery, and only the rate of the key limits them.
@@ -113,7 +113,7 @@ impl From<PostedOutcome> for MessageSent {
     }
 }
 
-/// Returns the account in whose name the back end posts.
+/// Returns the account in whose name the backend posts.
 pub(super) async fn author(backend: &Backend, user: Option<String>) -> Result<AccountId, ApiError> {
     let Some(user) = user else { return Ok(backend.account()) };
     backend.note("as", &user);

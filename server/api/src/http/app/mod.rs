@@ -1,8 +1,8 @@
-//! The routes under `/v1/app/`, with which the back end of an app controls the chat.
+//! The routes under `/v1/app/`, with which the backend of an app controls the chat.
 //!
 //! Every route has a scope. [`guard`] checks the key and the scope before the body is read, and
-//! gives the handler a [`Backend`]. A handler finds objects only through the account of that back
-//! end, so those of another one do not exist for it.
+//! gives the handler a [`Backend`]. A handler finds objects only through the account of that
+//! backend, so those of another one do not exist for it.
 
 mod conversations;
 pub(super) mod events;

@@ -31,7 +31,7 @@ pub(super) struct IdPath {
     pub(super) id: String,
 }
 
-/// A conversation of the back end.
+/// A conversation of the backend.
 pub(super) struct Place {
     pub(super) partition: PartitionId,
     pub(super) id: ConversationId,

@@ -1,4 +1,4 @@
-//! One-time tokens with which the users of a back end log in.
+//! One-time tokens with which the users of a backend log in.
 //!
 //! An app sends such a token in the place of an ID token, so released SDKs need no change.
 //!
@@ -93,7 +93,7 @@ fn may_issue(
     Ok(is_active && keys.iter().any(|row| !row.has_expired(now_ms) && key.is_none_or(|key| key == row.id())))
 }
 
-/// Returns whether a back end has issued an ID token, and not an OpenID provider.
+/// Returns whether a backend has issued an ID token, and not an OpenID provider.
 pub(in crate::http) fn is_token(text: &str) -> bool {
     text.starts_with(PREFIX)
 }
@@ -105,7 +105,7 @@ pub(in crate::http) fn invalid(refusal: ErrorCode) -> ApiError {
 }
 
 /// Returns the digest and the account of a token, or `refusal`. A used token passes only in the
-/// repeat of its log-in, which has the same `idempotency`.
+/// repeat of its login, which has the same `idempotency`.
 pub(in crate::http) async fn verified(
     api: &Api,
     from: IpAddr,

@@ -1,4 +1,4 @@
-//! Counts the unread messages of a back end's users, for badges and digests.
+//! Counts the unread messages of a backend's users, for badges and digests.
 
 use std::cmp::Reverse;
 

@@ -1,4 +1,4 @@
-//! The users of a back end, by the app's own ids.
+//! The users of a backend, by the app's own ids.
 
 use axum::Json;
 use axum::body::{Body, Bytes};

@@ -294,7 +294,7 @@ pub(super) fn idempotency(method: &str, handle: &str, key: Option<String>) -> Op
     key.map(|key| Digest::of_parts(&[method.as_bytes(), handle.as_bytes(), key.as_bytes()]))
 }
 
-/// Proposes a log-in with these secrets. A repeat gets the device of the first request.
+/// Proposes a login with these secrets. A repeat gets the device of the first request.
 pub(super) async fn propose_log_in(
     api: &Api,
     command: &DirectoryCommand,

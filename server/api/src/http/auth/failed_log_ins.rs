@@ -9,7 +9,7 @@ use rove_server_services::audit::AuditKind;
 use crate::http::api::Api;
 use crate::http::error::Suspect;
 
-/// Each refusal of these routes is a failed log-in. Other routes mark theirs with a [`Suspect`].
+/// Each refusal of these routes is a failed login. Other routes mark theirs with a [`Suspect`].
 const LOG_INS: [&str; 4] = ["/v1/sign-on/token", "/v1/log-in", "/v1/log-in/oidc", "/v1/reset-password"];
 
 pub(in crate::http) async fn record(State(api): State<Api>, request: Request, next: Next) -> Response {

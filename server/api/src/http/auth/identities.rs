@@ -1,4 +1,4 @@
-//! The endpoint to log in with an ID token of an OpenID provider, or with a token of a back end.
+//! The endpoint to log in with an ID token of an OpenID provider, or with a token of a backend.
 
 use std::net::IpAddr;
 
@@ -95,7 +95,7 @@ pub(in crate::http) async fn log_in_oidc(
     SignedInAs::of(&api, signed_in).await.map(Json)
 }
 
-/// Signs in a new device with a token of a back end.
+/// Signs in a new device with a token of a backend.
 async fn log_in_user(
     api: &Api,
     from: IpAddr,
@@ -204,7 +204,7 @@ async fn new_account(
     api: &Api,
     from: IpAddr,
     identity: &Identity,
-    wish: Option<&str>,
+    requested_handle: Option<&str>,
 ) -> Result<(Handle, String), ApiError> {
     let config = issuer(api)?.config();
     if !config.sign_up {
@@ -212,7 +212,7 @@ async fn new_account(
     }
     let handle = match config.handle {
         HandleSource::App => {
-            Handle::parse(wish.map_or(&handles::proposal(identity, config), rove_text::bare_handle))
+            Handle::parse(requested_handle.map_or(&handles::proposal(identity, config), rove_text::bare_handle))
                 .map_err(|error| ApiError::invalid(format!("give a handle for the new account: {error}")))?
         }
         HandleSource::Claim => free_handle(api, identity, config).await?,

@@ -1,4 +1,4 @@
-//! Access to accounts: sign-up, log-in, devices, passwords, identities, and the limits of attempts.
+//! Access to accounts: sign-up, login, devices, passwords, identities, and the limits of attempts.
 
 pub(super) mod accounts;
 pub(super) mod deletion;

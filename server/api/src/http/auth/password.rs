@@ -2,7 +2,7 @@
 //!
 //! A hash costs 19 MiB and tens of milliseconds of a core, on purpose. So only a few hashes run at
 //! once, on the runtime's blocking threads. A limited number waits, and further requests are
-//! rejected with `Busy`. Networks take turns, so that many log-ins from one delay no others.
+//! rejected with `Busy`. Networks take turns, so that many logins from one delay no others.
 //! [`super::rate_limit`] limits attempts before they get here.
 //!
 //! A password is hashed in its normal form (RFC 8265), because keyboards encode the same text in
@@ -51,7 +51,7 @@ fn turn_limits(limits: HashLimits) -> TurnLimits {
 }
 
 /// The memory of hashes, 19 MiB each, for at most [`HashLimits::concurrent`] at once. It is kept
-/// for later log-ins until the process ends.
+/// for later logins until the process ends.
 #[derive(Debug, Default)]
 struct Buffers(Mutex<Vec<Vec<Block>>>);
 

@@ -169,7 +169,7 @@ pub(super) async fn verified(api: &Api, actor: Actor, Peer(from): Peer, password
     if account.password_hash.is_empty() {
         return Err(ApiError::new(ErrorCode::Forbidden, "this account has no password: it uses ID tokens"));
     }
-    // Log-ins count by the same name.
+    // Logins count by the same name.
     let handle = HandleLookup::parse(&account.handle).ok();
     let handle = handle.as_ref().map_or("", HandleLookup::normalised);
     networks::attempt(api, from, handle).await?;

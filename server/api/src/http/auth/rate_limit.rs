@@ -1,6 +1,6 @@
-//! Rate limits for sign-ups, log-ins and refreshes, in bounded memory.
+//! Rate limits for sign-ups, logins and refreshes, in bounded memory.
 //!
-//! Failed log-ins are counted in four kinds of token buckets:
+//! Failed logins are counted in four kinds of token buckets:
 //!
 //! - one for each address (an IPv6 /64 counts as one)
 //! - a smaller one for each pair of an address and an account
@@ -109,7 +109,7 @@ impl RateLimits {
         Ok(())
     }
 
-    /// Counts a one-time code as a failed log-in until [`RateLimits::code_was_right`] is called.
+    /// Counts a one-time code as a failed login until [`RateLimits::code_was_right`] is called.
     /// Nobody can guess codes, so there is no limit over all networks. With one, an attacker could
     /// keep owners from using theirs.
     pub(in crate::http) fn code(&self, from: IpAddr, now_ms: u64) -> Result<(), TooOften> {

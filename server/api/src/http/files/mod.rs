@@ -5,7 +5,7 @@
 //!
 //! 1. The checks. They need a place among the requests and have a deadline, like any other route.
 //! 2. The transfer. It has a place of its own ([`places`]) and no deadline. It ends if it is too
-//!    slow, or if its device is revoked ([`token`]). So long transfers never delay a log-in.
+//!    slow, or if its device is revoked ([`token`]). So long transfers never delay a login.
 //!
 //! No body is ever in memory as a whole, except that of an avatar, and a backend's upload.
 

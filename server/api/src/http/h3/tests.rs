@@ -17,10 +17,10 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use super::serve_patiently;
+use super::serve_with_timeout;
 use crate::http::{BODY, FIELDS};
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 struct Pair {
     connection: quinn::Connection,
@@ -31,11 +31,11 @@ struct Pair {
 
 impl Pair {
     async fn new(router: Router) -> Self {
-        Self::patient(router, PATIENCE).await
+        Self::with_timeout(router, TIMEOUT).await
     }
 
     /// `unread` is how long the client may leave a part of a response unread.
-    async fn patient(router: Router, unread: Duration) -> Self {
+    async fn with_timeout(router: Router, unread: Duration) -> Self {
         Self::with_window(router, unread, rove_quic::config::CLIENT_WINDOW).await
     }
 
@@ -60,7 +60,7 @@ impl Pair {
         let accepted = async { server.accept().await.unwrap().await.unwrap() };
         let (connection, accepted) = tokio::join!(connecting, accepted);
         let shutdown = CancellationToken::new();
-        let task = tokio::spawn(serve_patiently(accepted, router, shutdown.clone(), unread));
+        let task = tokio::spawn(serve_with_timeout(accepted, router, shutdown.clone(), unread));
         Self { connection: connection.unwrap(), shutdown, server: task, _endpoints: (server, client) }
     }
 
@@ -99,7 +99,7 @@ fn echo() -> Router {
 }
 
 async fn within<T>(what: &str, work: impl Future<Output = T>) -> T {
-    tokio::time::timeout(PATIENCE, work).await.unwrap_or_else(|_| panic!("{what} took too long"))
+    tokio::time::timeout(TIMEOUT, work).await.unwrap_or_else(|_| panic!("{what} took too long"))
 }
 
 #[tokio::test]
@@ -150,11 +150,11 @@ async fn an_empty_piece_is_not_the_end_of_a_body() {
 
 #[tokio::test]
 async fn a_request_can_be_answered_while_a_read_of_its_body_waits() {
-    let impatient = post(|body: Body| async {
+    let without_waiting = post(|body: Body| async {
         let read = futures::FutureExt::now_or_never(axum::body::to_bytes(body, BODY));
         if read.is_none() { StatusCode::REQUEST_TIMEOUT } else { StatusCode::OK }
     });
-    let pair = Pair::new(Router::new().route("/", impatient)).await;
+    let pair = Pair::new(Router::new().route("/", without_waiting)).await;
     let mut client = pair.client().await;
     let mut stream = client.sender.send_request(Request::post("https://localhost/").body(()).unwrap()).await.unwrap();
     assert_eq!(within("the response", stream.recv_response()).await.unwrap().status(), StatusCode::REQUEST_TIMEOUT);
@@ -220,7 +220,7 @@ async fn a_client_that_does_not_read_a_stream_is_disconnected() {
             Ok::<_, std::convert::Infallible>(vec![b'x'; 10_000])
         }))
     });
-    let pair = Pair::patient(Router::new().route("/", endless), Duration::from_millis(100)).await;
+    let pair = Pair::with_timeout(Router::new().route("/", endless), Duration::from_millis(100)).await;
     let mut client = pair.client().await;
     let mut stream = client.sender.send_request(Request::post("https://localhost/").body(()).unwrap()).await.unwrap();
     stream.finish().await.unwrap();

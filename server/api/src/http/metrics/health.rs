@@ -1,4 +1,5 @@
-//! The health of all nodes, as this one knows it. So any node that can be scraped names a sick one.
+//! The health of all nodes, as this one knows it. So any node that can be scraped names a degraded
+//! one.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -2,10 +2,10 @@
 //! stay.
 //!
 //! A node hands over all leaderships while it drains or stops, while its clock is wrong, while its
-//! disk is almost full, and while it is [sick](Sickness). It hands over single ones if their store
-//! is stuck, or if another node is better placed in the network. Otherwise leaderships are spread
-//! evenly over the well placed nodes. If a handover fails although users wait for it, the node
-//! resigns. A slow disk is no reason to hand over a partition whose every majority needs it.
+//! disk is almost full, and while it is [degraded](Degradation). It hands over single ones if their
+//! store is stuck, or if another node is better placed in the network. Otherwise leaderships are
+//! spread evenly over the well placed nodes. If a handover fails although users wait for it, the
+//! node resigns. A slow disk is no reason to hand over a partition whose every majority needs it.
 //!
 //! Sessions are asked to move when a node has been unable to take their posts for a while: see
 //! [`Trouble`].
@@ -14,10 +14,10 @@
 //! is decided again.
 
 mod clock;
+mod degradation;
 mod disk;
 mod lag;
 mod position;
-mod sickness;
 mod spreading;
 #[cfg(test)]
 mod tests;
@@ -29,12 +29,12 @@ use rove_protocol::ids::{NodeId, PartitionId};
 use super::health::Health;
 pub use clock::ClockLook;
 use clock::ClockWatch;
+pub use degradation::Degradation;
+use degradation::DegradationWatch;
 use disk::Reserve;
 pub use lag::Indices;
 use lag::LagWatch;
 use position::Advantage;
-pub use sickness::Sickness;
-use sickness::SicknessWatch;
 use spreading::Spreader;
 
 /// The most entries that a new leader may lack. They are sent to it first, and nothing is proposed
@@ -98,7 +98,7 @@ pub struct HandOver {
 pub enum Trouble {
     /// Other nodes may have the majority that this one lacks.
     NoMajority,
-    Sick(Sickness),
+    Degraded(Degradation),
     LowDisk,
 }
 
@@ -120,7 +120,7 @@ pub struct Decision {
     /// The partitions that this node stops leading at once.
     pub resign: Vec<PartitionId>,
     /// Why this node is not ready and must not lead, although it runs and reaches the leaders.
-    pub sickness: Option<Sickness>,
+    pub degradation: Option<Degradation>,
     /// The other nodes that have given up their duties because they are slow, and that no majority
     /// needs. Requests about files treat them as absent, instead of waiting for them.
     pub avoided: BTreeSet<NodeId>,
@@ -139,7 +139,7 @@ pub struct Duties {
     disk: Reserve,
     lag: LagWatch,
     spreader: Spreader,
-    sickness: SicknessWatch,
+    degradation: DegradationWatch,
     cut_off: Since,
     low: Since,
     /// For each partition that this node leads: since when another node is better placed, and since
@@ -155,7 +155,7 @@ impl Duties {
             disk: Reserve::default(),
             lag: LagWatch::default(),
             spreader: Spreader::new(me, now_ms),
-            sickness: SicknessWatch::default(),
+            degradation: DegradationWatch::default(),
             cut_off: Since::default(),
             low: Since::default(),
             led: BTreeMap::new(),
@@ -170,19 +170,19 @@ impl Duties {
             None => self.disk.is_low(),
         };
         let lagging = self.lag.look(&view.replicas, now_ms);
-        let sickness = self.sickness.look(view, self.me, &lagging, now_ms);
-        let move_sessions = self.trouble(view, sickness, disk_low, now_ms);
+        let degradation = self.degradation.look(view, self.me, &lagging, now_ms);
+        let move_sessions = self.trouble(view, degradation, disk_low, now_ms);
         // If a majority needs a slow disk, a handover interrupts the service for several syncs.
-        let is_cheap = sickness::has_quick_heir(view, self.me) && !self.sickness.is_needed();
-        let (misplaced, resign) = self.review_leaderships(view, sickness, now_ms);
+        let is_cheap = degradation::has_quick_heir(view, self.me) && !self.degradation.is_needed();
+        let (misplaced, resign) = self.review_leaderships(view, degradation, now_ms);
         // The spreader must see every change, even if its decision is not used.
         let spread = self.spreader.decide(view, now_ms);
-        let has_sick_disk = matches!(sickness, Some(Sickness::Slow(part)) if part.uses_disk());
-        let gives_all = view.leaving || clock.far || disk_low || (sickness.is_some() && !has_sick_disk);
-        let gives_stalled = is_cheap && sickness::has_heir_past_the_stall(view, self.me);
+        let has_degraded_disk = matches!(degradation, Some(Degradation::Slow(part)) if part.uses_disk());
+        let gives_all = view.leaving || clock.far || disk_low || (degradation.is_some() && !has_degraded_disk);
+        let gives_stalled = is_cheap && degradation::has_heir_past_the_stall(view, self.me);
         let gives = |partition| {
-            let is_slow = has_sick_disk || (gives_stalled && view.stalled.contains(&partition));
-            let is_held_up = is_slow && !sickness::leads_despite_its_disk(view, self.me, partition);
+            let is_slow = has_degraded_disk || (gives_stalled && view.stalled.contains(&partition));
+            let is_held_up = is_slow && !degradation::leads_despite_its_disk(view, self.me, partition);
             gives_all || is_held_up || misplaced.contains(&partition)
         };
         let mut hand_over = self.give(view, gives);
@@ -190,8 +190,8 @@ impl Duties {
             // Nothing is proposed during a handover, and a node that lags takes long to take over.
             hand_over.extend(spread.filter(|spread| !spread.heirs.iter().any(|heir| lagging.contains_key(heir))));
         }
-        let avoided = sickness::avoided(view, self.me);
-        Decision { hand_over, resign, sickness, avoided, move_sessions, clock, disk_low }
+        let avoided = degradation::avoided(view, self.me);
+        Decision { hand_over, resign, degradation, avoided, move_sessions, clock, disk_low }
     }
 
     /// Returns the partitions that a better placed node should lead, and those from which this node
@@ -199,7 +199,7 @@ impl Duties {
     fn review_leaderships(
         &mut self,
         view: &View,
-        sickness: Option<Sickness>,
+        degradation: Option<Degradation>,
         now_ms: u64,
     ) -> (Vec<PartitionId>, Vec<PartitionId>) {
         let mine = view.leaders.iter().filter(|(_, leader)| **leader == Some(self.me)).map(|(partition, _)| *partition);
@@ -214,8 +214,8 @@ impl Duties {
             if is_misplaced {
                 misplaced.push(partition);
             }
-            let is_urgent = sickness.is_some() || (is_misplaced && reason == Some(Advantage::ReachesMore));
-            let resign_ms = resign_after_ms(view, self.me, partition, sickness);
+            let is_urgent = degradation.is_some() || (is_misplaced && reason == Some(Advantage::ReachesMore));
+            let resign_ms = resign_after_ms(view, self.me, partition, degradation);
             if urgent.lasts(is_urgent, resign_ms, now_ms) && position::others_can_elect(view, self.me, partition) {
                 resign.push(partition);
             }
@@ -223,11 +223,17 @@ impl Duties {
         (misplaced, resign)
     }
 
-    fn trouble(&mut self, view: &View, sickness: Option<Sickness>, disk_low: bool, now_ms: u64) -> Option<Trouble> {
+    fn trouble(
+        &mut self,
+        view: &View,
+        degradation: Option<Degradation>,
+        disk_low: bool,
+        now_ms: u64,
+    ) -> Option<Trouble> {
         let cut_off = self.cut_off.lasts(view.cut_off, CUT_OFF_MS, now_ms);
         let low = self.low.lasts(disk_low, LOW_MS, now_ms);
-        if let Some(sickness) = sickness {
-            Some(Trouble::Sick(sickness))
+        if let Some(degradation) = degradation {
+            Some(Trouble::Degraded(degradation))
         } else if cut_off {
             Some(Trouble::NoMajority)
         } else {
@@ -254,11 +260,11 @@ impl Duties {
 }
 
 /// Returns for how long the leader `me` tries a handover that users wait for.
-fn resign_after_ms(view: &View, me: NodeId, partition: PartitionId, sickness: Option<Sickness>) -> u64 {
-    match sickness {
+fn resign_after_ms(view: &View, me: NodeId, partition: PartitionId, degradation: Option<Degradation>) -> u64 {
+    match degradation {
         // A handover over poor links takes longer than an election without this node.
-        Some(Sickness::PoorLinks) => 0,
-        Some(Sickness::Slow(_) | Sickness::Lagging) => RESIGN_MS,
+        Some(Degradation::PoorLinks) => 0,
+        Some(Degradation::Slow(_) | Degradation::Lagging) => RESIGN_MS,
         // A slow heir would win an election no sooner.
         None => {
             let best = heirs(&view.leaders, view, me, partition).first().and_then(|heir| view.health.get(heir));
@@ -278,7 +284,7 @@ fn heirs(
     let votes = |(node, lacks): (&NodeId, &BTreeMap<PartitionId, u64>)| Some((*node, *lacks.get(&partition)?));
     let others = view.heirs.iter().filter_map(votes).filter(|(node, _)| *node != me);
     let mut heirs = rank(others.map(|(node, lacks)| Candidate { node, lacks, leads: leads(leaders, node) }));
-    heirs.sort_by_key(|heir| (!position::is_well_placed(view, *heir, partition), !sickness::is_quick(view, *heir)));
+    heirs.sort_by_key(|heir| (!position::is_well_placed(view, *heir, partition), !degradation::is_quick(view, *heir)));
     heirs
 }
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 use rove_protocol::ids::{NodeId, PartitionId};
 
 use super::View;
-use super::sickness::is_quick;
+use super::degradation::is_quick;
 
 /// A leader hands over if its round trip to a majority exceeds the best one by half, and by this
 /// much. A node gets leaderships only if it is within half of both margins, so none moves back.

@@ -13,8 +13,8 @@ use std::collections::BTreeMap;
 
 use rove_protocol::ids::{NodeId, PartitionId};
 
+use super::degradation::is_quick;
 use super::position::is_well_placed;
-use super::sickness::is_quick;
 use super::{HandOver, MAX_LAG, View, leads};
 
 /// How long leaders and nodes must be unchanged. 5 s: longer than a few elections and several

@@ -108,15 +108,15 @@ fn after(view: &View, at_ms: u64) -> Decision {
 
 #[test]
 fn a_slow_node_gives_up_its_duties_only_if_another_one_is_much_faster() {
-    let sick = Some(Sickness::Slow(Part::Log));
+    let degraded = Some(Degradation::Slow(Part::Log));
     let decision = decide(&slow([3, 0, 0]));
-    assert_eq!((decision.sickness, decision.move_sessions), (sick, sick.map(Trouble::Sick)));
+    assert_eq!((decision.degradation, decision.move_sessions), (degraded, degraded.map(Trouble::Degraded)));
     assert_eq!(decision.hand_over.len(), 4);
-    assert_eq!(decide(&slow([60, 2, 2])).sickness, sick);
+    assert_eq!(decide(&slow([60, 2, 2])).degradation, degraded);
     assert_eq!(decide(&slow([3, 2, 2])), Decision::default());
     assert_eq!(decide(&View { heirs: BTreeMap::new(), ..slow([3, 0, 0]) }), Decision::default());
     let mut starting = View { has_started: false, ..slow([3, 0, 0]) };
-    assert_eq!(decide(&starting).sickness, sick, "it must not become ready for a moment");
+    assert_eq!(decide(&starting).degradation, degraded, "it must not become ready for a moment");
     starting.health.get_mut(&ME).unwrap().slowest.as_mut().unwrap().part = Part::State;
     assert_eq!(decide(&starting), Decision::default());
 }
@@ -132,25 +132,25 @@ fn a_slow_log_that_every_majority_needs_keeps_its_duties_until_it_hangs() {
         view
     };
     assert_eq!(after(&needed(3), 60_000), Decision::default());
-    assert!(decide(&needed(10)).sickness.is_some());
+    assert!(decide(&needed(10)).degradation.is_some());
     let mut spare = slow([3, 0, 0]);
     spare.health.get_mut(&ME).unwrap().sync = Duration::from_secs(2);
-    assert!(decide(&spare).sickness.is_some());
+    assert!(decide(&spare).degradation.is_some());
 }
 
 #[test]
-fn a_node_is_sick_if_a_leader_stays_behind_its_one_poor_link() {
+fn a_node_is_degraded_if_a_leader_stays_behind_its_one_poor_link() {
     let mut view = placed([Some(1); 3]);
     view.health.get_mut(&ME).unwrap().links.get_mut(&NodeId(2)).unwrap().is_poor = true;
     view.leaders.values_mut().for_each(|leader| *leader = Some(NodeId(2)));
-    assert_eq!(after(&view, MISPLACED_MS + RESIGN_MS).sickness, None, "the leader may still move");
-    assert_eq!(after(&view, 5_000).sickness, Some(Sickness::PoorLinks));
+    assert_eq!(after(&view, MISPLACED_MS + RESIGN_MS).degradation, None, "the leader may still move");
+    assert_eq!(after(&view, 5_000).degradation, Some(Degradation::PoorLinks));
     view.leaders.values_mut().for_each(|leader| *leader = Some(NodeId(3)));
-    assert_eq!(after(&view, 60_000).sickness, None);
+    assert_eq!(after(&view, 60_000).degradation, None);
 }
 
 #[test]
-fn a_sick_node_is_avoided_unless_a_majority_needs_it() {
+fn a_degraded_node_is_avoided_unless_a_majority_needs_it() {
     let mut view = slow([0, 0, 3]);
     assert_eq!(decide(&view).avoided, [].into(), "it has not given up its duties");
     view.heirs.remove(&NodeId(3));
@@ -160,22 +160,22 @@ fn a_sick_node_is_avoided_unless_a_majority_needs_it() {
 }
 
 #[test]
-fn a_stuck_replica_thread_is_sick_also_without_other_nodes() {
+fn a_stuck_replica_thread_is_degraded_also_without_other_nodes() {
     let mut view = View { heirs: BTreeMap::new(), ..slow([3, 0, 0]) };
     view.health.get_mut(&ME).unwrap().slowest.as_mut().unwrap().part = Part::Replicas;
-    assert_eq!(decide(&view).sickness, Some(Sickness::Slow(Part::Replicas)));
+    assert_eq!(decide(&view).degradation, Some(Degradation::Slow(Part::Replicas)));
 }
 
 #[test]
 fn a_node_waits_twice_as_long_after_each_relapse() {
     let mut duties = Duties::new(ME, 0);
     let mut seconds = 0..;
-    let mut sick_for = |healthy_before: usize| {
-        let mut is_sick = |view: View| duties.decide(&view, seconds.next().unwrap() * 1_000).sickness.is_some();
-        assert!((0..healthy_before).all(|_| !is_sick(slow([0; 3]))) && is_sick(slow([3, 0, 0])));
-        (1..1_000).find(|_| !is_sick(slow([0; 3]))).unwrap()
+    let mut degraded_for = |healthy_before: usize| {
+        let mut is_degraded = |view: View| duties.decide(&view, seconds.next().unwrap() * 1_000).degradation.is_some();
+        assert!((0..healthy_before).all(|_| !is_degraded(slow([0; 3]))) && is_degraded(slow([3, 0, 0])));
+        (1..1_000).find(|_| !is_degraded(slow([0; 3]))).unwrap()
     };
-    assert_eq!([0, 0, 0, 0, 0, 0, 0, 400].map(&mut sick_for), [5, 10, 20, 40, 80, 160, 160, 5]);
+    assert_eq!([0, 0, 0, 0, 0, 0, 0, 400].map(&mut degraded_for), [5, 10, 20, 40, 80, 160, 160, 5]);
 }
 
 /// Adds the replicas at this time, with ten entries a second. `node` has applied up to `applied_s`.
@@ -188,54 +188,54 @@ fn behind(mut view: View, now_s: u64, node: NodeId, applied_s: u64) -> View {
 }
 
 #[test]
-fn a_sick_node_returns_only_when_it_has_caught_up() {
+fn a_degraded_node_returns_only_when_it_has_caught_up() {
     // The disk hangs for 20 s, and then applies `speed` times as fast as entries come.
     let returns_at = |speed: u64| {
         let mut duties = Duties::new(ME, 0);
         (0..1_000_u64).find(|&now_s| {
             let view = slow([if now_s < 20 { 3 } else { 0 }, 0, 0]);
             let applied_s = (speed * now_s.saturating_sub(20)).min(now_s);
-            duties.decide(&behind(view, now_s, ME, applied_s), now_s * 1_000).sickness.is_none()
+            duties.decide(&behind(view, now_s, ME, applied_s), now_s * 1_000).degradation.is_none()
         })
     };
     assert_eq!([100, 2, 1].map(returns_at), [Some(24), Some(38), None]);
 }
 
 #[test]
-fn a_sick_node_that_lags_stays_away_while_the_others_are_busy() {
+fn a_degraded_node_that_lags_stays_away_while_the_others_are_busy() {
     let mut duties = Duties::new(ME, 0);
     for now_s in 0..30 {
         let mut view = slow([if now_s < 20 { 3 } else { 0 }, 0, 0]);
         view.health.values_mut().for_each(|health| health.sync = Duration::from_millis(700));
-        assert!(duties.decide(&behind(view, now_s, ME, 0), now_s * 1_000).sickness.is_some(), "{now_s}");
+        assert!(duties.decide(&behind(view, now_s, ME, 0), now_s * 1_000).degradation.is_some(), "{now_s}");
     }
 }
 
 #[test]
 fn a_node_that_lags_for_long_gives_up_its_duties() {
     // Up to the 30th second, these nodes apply only half of the entries.
-    let sick_during = |nodes: &[u64]| {
+    let degraded_during = |nodes: &[u64]| {
         let mut duties = Duties::new(ME, 0);
-        let is_sick = |now_s: &u64| {
+        let is_degraded = |now_s: &u64| {
             let mut view = behind(slow([0; 3]), *now_s, ME, if *now_s < 30 { now_s / 2 } else { *now_s });
             for node in nodes {
                 view.replicas.insert(NodeId(*node), view.replicas[&ME].clone());
             }
             let decision = duties.decide(&view, now_s * 1_000);
             assert!(*now_s != 13 || decision.resign.len() == decision.hand_over.len());
-            decision.sickness.is_some() && decision.move_sessions.is_some() && decision.hand_over.len() == 4
+            decision.degradation.is_some() && decision.move_sessions.is_some() && decision.hand_over.len() == 4
         };
-        let seconds: Vec<u64> = (0..60).filter(is_sick).collect();
+        let seconds: Vec<u64> = (0..60).filter(is_degraded).collect();
         seconds.first().copied().zip(seconds.last().copied())
     };
-    assert_eq!(sick_during(&[1]), Some((11, 34)));
-    assert_eq!(sick_during(&[1, 2]), Some((11, 34)));
-    assert_eq!(sick_during(&[1, 2, 3]), None);
+    assert_eq!(degraded_during(&[1]), Some((11, 34)));
+    assert_eq!(degraded_during(&[1, 2]), Some((11, 34)));
+    assert_eq!(degraded_during(&[1, 2, 3]), None);
 }
 
 #[test]
 fn a_node_is_not_blamed_for_entries_that_a_lagging_leader_holds_back() {
-    let sick_with_leader = |leader| {
+    let degraded_with_leader = |leader| {
         let mut duties = Duties::new(ME, 0);
         (0..30).any(|now_s: u64| {
             // Node 2 applies nothing. This node lacks one entry of partition 4.
@@ -245,10 +245,10 @@ fn a_node_is_not_blamed_for_entries_that_a_lagging_leader_holds_back() {
                 let applied = if *node == ME { 8 } else { 9 };
                 replicas.insert(PartitionId(4), Indices { committed: applied, applied });
             }
-            duties.decide(&view, now_s * 1_000).sickness.is_some()
+            duties.decide(&view, now_s * 1_000).degradation.is_some()
         })
     };
-    assert_eq!([2, 3].map(sick_with_leader), [false, true]);
+    assert_eq!([2, 3].map(degraded_with_leader), [false, true]);
 }
 
 #[test]
@@ -258,7 +258,7 @@ fn leaders_are_not_spread_to_a_node_that_lags() {
         (0..60).any(|now_s: u64| {
             let view = behind(view(), now_s, NodeId(3), now_s.saturating_sub(lag_s));
             let decision = duties.decide(&view, now_s * 1_000);
-            assert_eq!(decision.sickness, None);
+            assert_eq!(decision.degradation, None);
             !decision.hand_over.is_empty()
         })
     };
@@ -327,14 +327,14 @@ fn a_stalled_partition_moves_only_if_a_quick_node_has_applied_more() {
 }
 
 #[test]
-fn a_sick_node_that_every_majority_needs_leads_until_its_state_hangs() {
+fn a_degraded_node_that_every_majority_needs_leads_until_its_state_hangs() {
     let given_with = |seconds, stalled: &[u16]| {
         let mut view = View { stalled: stalled.iter().copied().map(PartitionId).collect(), ..slow([seconds, 0, 0]) };
         for (node, health) in &mut view.health {
             health.links.retain(|other, _| *node == ME || *other == ME);
         }
         let decision = after(&view, 60_000);
-        assert!(decision.sickness.is_some() && decision.resign.is_empty());
+        assert!(decision.degradation.is_some() && decision.resign.is_empty());
         given(&decision)
     };
     assert_eq!(given_with(3, &[0]), []);

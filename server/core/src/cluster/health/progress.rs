@@ -23,7 +23,7 @@ pub enum Part {
     State,
     /// A reader of the conversations or the directory.
     Reads,
-    /// The write of a small file, once a second. It shows a sick disk also on an idle node.
+    /// The write of a small file, once a second. It shows a degraded disk also on an idle node.
     DataDir,
     /// The thread that runs the replicas and talks to the other nodes.
     Replicas,

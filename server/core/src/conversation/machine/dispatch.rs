@@ -25,7 +25,7 @@ pub(super) struct Applier<'t, 'a, S> {
     versions: ApplyVersions,
     /// The terms of the present command.
     terms: PostTerms,
-    /// The back end of the user whose present command may create a conversation.
+    /// The backend of the user whose present command may create a conversation.
     creates_for: Option<AccountId>,
 }
 

@@ -63,7 +63,7 @@ impl<S: StateRead> Membership<'_, '_, S> {
         Ok(())
     }
 
-    /// Adds a new conversation to the index of its back end, if it has one.
+    /// Adds a new conversation to the index of its backend, if it has one.
     fn enlist(&mut self, id: ConversationId, row: &mut ConversationRow) {
         if let Some(backend) = self.creates_for {
             row.set_backend(backend, None);
@@ -75,7 +75,7 @@ impl<S: StateRead> Membership<'_, '_, S> {
         }
     }
 
-    /// Gives an existing conversation to the back end of the command, unless it has one.
+    /// Gives an existing conversation to the backend of the command, unless it has one.
     pub(crate) fn adopt(&mut self, id: ConversationId) -> Result<(), ReadError> {
         let row = self.tx.conversation(id)?;
         if self.creates_for.is_some() && row.backend().is_none() {
@@ -86,7 +86,7 @@ impl<S: StateRead> Membership<'_, '_, S> {
         Ok(())
     }
 
-    /// Removes a deleted conversation from the open groups, and from the indexes of its back end.
+    /// Removes a deleted conversation from the open groups, and from the indexes of its backend.
     pub(super) fn unlist(&mut self, id: ConversationId) -> Result<(), ReadError> {
         self.set_open(id, false)?;
         self.tx.index_tags(id, None)?;

@@ -4,7 +4,7 @@
 //!
 //! - Admins add and remove ordinary and read-only members, and change these two roles.
 //! - A setting decides which roles add members ([`Right::Add`]).
-//! - Owners may give and take every role, except that of a back end in its own group.
+//! - Owners may give and take every role, except that of a backend in its own group.
 //! - Every member may lower their own role, leave, and withdraw their own invitations.
 //! - A group with members has an owner. The last owner cannot leave or step down while there are
 //!   other members, unless the same request makes another member an owner.

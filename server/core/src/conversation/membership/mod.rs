@@ -26,11 +26,11 @@ pub(super) use self::settings::SettingValues;
 pub(super) use self::shared_history::PERIODS;
 
 /// Creates and deletes conversations, and changes their members and settings. Owns the blocks, and
-/// the indexes of deleted groups, of open groups and of the conversations of back ends.
+/// the indexes of deleted groups, of open groups and of the conversations of backends.
 pub(crate) struct Membership<'t, 'a, S> {
     tx: &'t mut Transaction<'a, S>,
     rosters: &'t mut RosterNumbers,
-    /// The back end of the user whose command may create a conversation.
+    /// The backend of the user whose command may create a conversation.
     creates_for: Option<AccountId>,
 }
 

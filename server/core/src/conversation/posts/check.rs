@@ -1,6 +1,6 @@
 //! The check before delivery: a backend allows, rewrites or refuses the posts of its conversations.
 //!
-//! Apply makes no call (decision "Closed apply"). The proposer asks the back end, and proposes the
+//! Apply makes no call (decision "Closed apply"). The proposer asks the backend, and proposes the
 //! verdict with the post. A verdict counts only for a new post, so the first one in the log is
 //! final.
 //!

@@ -21,7 +21,7 @@ pub(crate) struct PostTerms {
     pub(crate) expires_s: Option<u64>,
     /// The age from which imported messages are left out.
     pub(crate) oldest_s: Option<u64>,
-    /// The verdict of the back end.
+    /// The verdict of the backend.
     pub(crate) checked: Option<PostCheck>,
 }
 

@@ -10,7 +10,7 @@
 //! - posts to a conversation that does not exist, or that the account was never in
 //! - posts whose number is higher than the next one
 //! - posts that were sent before the account's fence was raised
-//! - posts whose files must be checked again, or that lack the verdict of their back end
+//! - posts whose files must be checked again, or that lack the verdict of their backend
 
 use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PostNo, Seq, WriterId};

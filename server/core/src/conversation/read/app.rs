@@ -1,4 +1,4 @@
-//! Reads the conversations of a back end, and their messages in their present state.
+//! Reads the conversations of a backend, and their messages in their present state.
 
 use bytes::Bytes;
 use rove_protocol::file::Attachments;
@@ -26,7 +26,7 @@ pub struct Page<T, Position> {
     pub next: Option<Position>,
 }
 
-/// Returns a conversation if it belongs to the back end, and is not deleted.
+/// Returns a conversation if it belongs to the backend, and is not deleted.
 pub fn owned(
     store: &impl StateRead,
     (partition, id): (PartitionId, ConversationId),
@@ -44,7 +44,7 @@ pub fn current(
     Ok(conversation(store, partition, first)?.and_then(|row| row.successor()).unwrap_or(first))
 }
 
-/// Returns the conversations of a back end, or those of which `user` is a member, by partition and
+/// Returns the conversations of a backend, or those of which `user` is a member, by partition and
 /// id. `after` is in the first of the partitions.
 pub fn conversations(
     store: &impl StateRead,

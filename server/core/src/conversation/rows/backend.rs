@@ -1,4 +1,4 @@
-//! The parts of the rows of a conversation and its members that belong to a back end.
+//! The parts of the rows of a conversation and its members that belong to a backend.
 
 use std::collections::BTreeSet;
 
@@ -26,13 +26,13 @@ pub struct Tags {
 }
 
 impl ConversationRow {
-    /// Returns the back end that gets the events and checks the posts. It has created the
+    /// Returns the backend that gets the events and checks the posts. It has created the
     /// conversation, or one of its users has.
     pub fn backend(&self) -> Option<AccountId> {
         field(&self.more, BACKEND)
     }
 
-    /// Returns the app's own key, if the back end itself has created the conversation.
+    /// Returns the app's own key, if the backend itself has created the conversation.
     pub fn app_key(&self) -> Option<String> {
         field(&self.more, APP_KEY)
     }

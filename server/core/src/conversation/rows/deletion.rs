@@ -31,7 +31,7 @@ impl ConversationRow {
     }
 
     /// Returns the present id for the app's key, if this is the key's first group and is deleted.
-    /// It is in the same shard, and has no row until the back end uses the key again.
+    /// It is in the same shard, and has no row until the backend uses the key again.
     pub fn successor(&self) -> Option<ConversationId> {
         field(&self.more, SUCCESSOR)
     }

@@ -1,4 +1,4 @@
-//! The rows of the event table of a back end.
+//! The rows of the event table of a backend.
 
 use rove_protocol::ids::{ConversationId, MessageId, Seq};
 use serde::{Deserialize, Serialize};

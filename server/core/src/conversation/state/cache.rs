@@ -77,7 +77,7 @@ impl CacheKey for GateSubject {
 
 impl CacheKey for AccountId {
     type Row = EventTableRow;
-    /// At most about 1 KB per row. A cluster has few back ends.
+    /// At most about 1 KB per row. A cluster has few backends.
     const CAPACITY: usize = 256;
     fn on_disk(self, partition: PartitionId) -> Vec<u8> {
         keys::event_table(partition, self)

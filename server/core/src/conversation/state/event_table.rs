@@ -1,4 +1,4 @@
-//! The event table of a back end: the events of all its conversations in a partition, in order.
+//! The event table of a backend: the events of all its conversations in a partition, in order.
 //!
 //! A row only points to its event, so erasure does not concern the table. Rows have consecutive
 //! numbers, and only the oldest are removed. So a reader knows exactly whether it has missed one.
@@ -23,7 +23,7 @@ pub const TRIM_STEP_MS: u64 = 600_000;
 pub const TRIMMED_AT_ONCE: usize = 1_024;
 
 impl<S: StateRead> Transaction<'_, S> {
-    /// Adds a new event or a report to the table of its conversation's back end.
+    /// Adds a new event or a report to the table of its conversation's backend.
     pub(crate) fn list_event(&mut self, backend: AccountId, pointer: EventPointerRow) -> Result<(), ReadError> {
         let mut table = self.event_table(backend)?;
         table.last = Position { number: table.last.number + 1, id: pointer.id };

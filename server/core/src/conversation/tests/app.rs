@@ -1,4 +1,4 @@
-//! The conversations of a back end.
+//! The conversations of a backend.
 
 use std::collections::BTreeMap;
 

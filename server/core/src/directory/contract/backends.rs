@@ -1,4 +1,4 @@
-//! The checks of the rows of back ends.
+//! The checks of the rows of backends.
 
 use rove_protocol::ids::AccountId;
 

@@ -1,4 +1,4 @@
-//! Applies the changes of back ends, and the log-ins of their users.
+//! Applies the changes of backends, and the logins of their users.
 
 use rove_protocol::ids::AccountId;
 use rove_protocol::registry::ErrorCode;

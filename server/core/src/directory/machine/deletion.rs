@@ -1,6 +1,6 @@
 //! Applies the deletion of accounts.
 //!
-//! 1. *Deletion* revokes devices and keys, and plans the erasure. Until then, a log-in cancels it.
+//! 1. *Deletion* revokes devices and keys, and plans the erasure. Until then, a login cancels it.
 //! 2. *Erasure* removes the account's data from the directory, and shuts it out of all partitions.
 //! 3. The directory's leader erases the account in each of its conversations. The plan stays until
 //!    this is done, so that a new leader continues.
@@ -37,7 +37,7 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
                     return Ok(DirectoryOutcome::Failed(code));
                 }
             }
-            // The owner must not cancel the decision of an operator with a log-in.
+            // The owner must not cancel the decision of an operator with a login.
             None => _ = self.suspend(account)?,
         }
         for row in self.tx.app_keys(account)? {

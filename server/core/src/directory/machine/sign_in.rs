@@ -129,11 +129,11 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
         Ok(DirectoryOutcome::Done)
     }
 
-    /// Answers a log-in whose idempotency key has already created `device`.
+    /// Answers a login whose idempotency key has already created `device`.
     ///
-    /// A sick node may bring the first request into the log after its repeat, when the client uses
-    /// the secrets of the repeat. So only a second command replaces them, which a node proposes
-    /// while its client still waits.
+    /// A degraded node may bring the first request into the log after its repeat, when the client
+    /// uses the secrets of the repeat. So only a second command replaces them, which a node
+    /// proposes while its client still waits.
     pub(super) fn repeat_log_in(
         &mut self,
         device: DeviceRow,

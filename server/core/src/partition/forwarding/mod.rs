@@ -5,7 +5,7 @@
 //! Here, each node keeps its commands in a [`Router`] until it has applied them. The router numbers
 //! the commands that it sends to a leader, and the leader's [`Intake`] accepts only the number that
 //! it expects next. Three rules ensure that no command is lost or applied twice. None of them needs
-//! a time-out:
+//! a timeout:
 //!
 //! 1. **A [`Forward`] is valid in one term.** A leader accepts its commands only while it leads in
 //!    that term.

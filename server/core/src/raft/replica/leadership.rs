@@ -34,7 +34,7 @@ impl Replica {
     /// if `to` is not another voter with the history.
     ///
     /// Proposals are rejected during the handover. If `to` has not taken over after an election
-    /// time-out, the handover is cancelled and this replica continues to lead. A handover to
+    /// timeout, the handover is cancelled and this replica continues to lead. A handover to
     /// another replica cancels it at once.
     pub fn transfer_leadership(&mut self, to: GroupMember) -> bool {
         let voter = self.raw.raft.prs().conf().voters().contains(to);
@@ -70,7 +70,7 @@ impl Replica {
         })
     }
 
-    /// Returns whether `member` was heard within an election time-out. Raft's own flag is not
+    /// Returns whether `member` was heard within an election timeout. Raft's own flag is not
     /// enough: the leader clears it whenever it counts its followers, and it stays clear until the
     /// next response.
     pub(super) fn answers(&self, member: GroupMember) -> bool {

@@ -272,7 +272,7 @@ impl Replica {
             return;
         }
         if raft.state == StateRole::Leader {
-            // The voter with the longest log takes over at once, without an election time-out.
+            // The voter with the longest log takes over at once, without an election timeout.
             let voters = &self.members.state.voters;
             let heir = voters.iter().max_by_key(|id| raft.prs().get(**id).map_or(0, |progress| progress.matched));
             if let Some(heir) = heir {

@@ -36,7 +36,7 @@ use crate::raft::config::{GroupMember, MAX_COMMITTED_BYTES};
 use crate::raft::memory_log::{Truncated, Truncation};
 use crate::raft::outputs::{Committed, Install};
 
-/// Election time-outs without a leader after which a replica without a state stands for election:
+/// Election timeouts without a leader after which a replica without a state stands for election:
 /// long enough for several elections among the others.
 const LAST_RESORT: usize = 8;
 

@@ -223,18 +223,18 @@ fn a_follower_that_is_far_behind_gets_a_few_megabytes_at_a_time() {
 fn the_writes_that_wait_for_a_hanging_disk_have_a_limit() {
     let mut cluster = Cluster::new(3);
     let leader = cluster.elect(&ALL);
-    let sick = ALL.into_iter().find(|id| *id != leader).unwrap();
-    cluster.slow_disk(sick, true);
+    let degraded = ALL.into_iter().find(|id| *id != leader).unwrap();
+    cluster.slow_disk(degraded, true);
     for _ in 0..1_200 {
         cluster.propose(leader, "x").unwrap();
         cluster.tick(2);
     }
-    assert!(cluster.replica(sick).status().last < 1_100, "it takes no more entries");
+    assert!(cluster.replica(degraded).status().last < 1_100, "it takes no more entries");
     cluster.tick(10_000);
-    assert_eq!(cluster.replica(sick).status().leader, None, "it takes no more heartbeats");
-    cluster.slow_disk(sick, false);
+    assert_eq!(cluster.replica(degraded).status().leader, None, "it takes no more heartbeats");
+    cluster.slow_disk(degraded, false);
     cluster.tick(100);
-    assert_eq!(cluster.values(sick).len(), 1_200);
+    assert_eq!(cluster.values(degraded).len(), 1_200);
 }
 
 #[test]

@@ -100,7 +100,7 @@ fn an_isolated_leader_steps_down_and_loses_uncommitted_entries() {
     cluster.settle();
     let others: Vec<u64> = ALL.into_iter().filter(|id| *id != old).collect();
     let new = cluster.elect(&others);
-    // The old leader notices within two of its election time-outs.
+    // The old leader notices within two of its election timeouts.
     cluster.tick(30);
     assert_ne!(cluster.replica(old).status().role, ReplicaRole::Leader, "check quorum");
     cluster.propose(new, "after").unwrap();

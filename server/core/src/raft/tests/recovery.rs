@@ -55,7 +55,7 @@ fn a_follower_that_lost_unsynced_entries_catches_up() {
 fn a_vote_does_not_count_before_it_is_synced() {
     let mut cluster = Cluster::new(3);
     cluster.slow_disks();
-    // Replica 1 starts the first election, because its time-out is the shortest. No vote is on
+    // Replica 1 starts the first election, because its timeout is the shortest. No vote is on
     // disk, not even its own.
     cluster.tick(40);
     for id in ALL {

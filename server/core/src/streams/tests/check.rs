@@ -1,4 +1,4 @@
-//! The check before delivery, from the stream to apply. Alice is the back end.
+//! The check before delivery, from the stream to apply. Alice is the backend.
 
 use bytes::Bytes;
 use proptest::prelude::*;

@@ -30,7 +30,7 @@ use super::handle::{Node, Phase};
 /// fits into one entry. All other commands are below 64 KiB.
 const MAX_COMMAND: usize = rove_protocol::limits::COMMIT + 1_024;
 
-/// How long [`Node::run`] waits. 30 s: the deadline of an HTTP request, the most patient caller.
+/// How long [`Node::run`] waits. 30 s: the deadline of an HTTP request, which waits longest.
 const RUN_WITHIN: Duration = Duration::from_secs(30);
 
 /// A command of the directory or of a partition with conversations.

@@ -236,7 +236,7 @@ impl World {
                 tokio::task::yield_now().await;
             }
         };
-        tokio::time::timeout(PATIENCE, agreed).await.expect("the nodes do not reach the same state");
+        tokio::time::timeout(TIMEOUT, agreed).await.expect("the nodes do not reach the same state");
     }
 }
 
@@ -252,7 +252,7 @@ async fn flushed(node: &Node, partition: PartitionId) -> PartitionStats {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(PATIENCE, caught_up).await.expect("the state is not flushed")
+    tokio::time::timeout(TIMEOUT, caught_up).await.expect("the state is not flushed")
 }
 
 /// Kills node 3, and posts until the log no longer has the entries that node 3 lacks. Returns the
@@ -389,17 +389,17 @@ async fn a_new_leader_completes_the_gate_of_a_dead_leader() {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, pending).await.expect("the directory does not apply the revocation");
+    tokio::time::timeout(TIMEOUT, pending).await.expect("the directory does not apply the revocation");
     world.kill(leader).await;
     let gives_up = async {
         while !world.node(other).unreachable().contains(&PartitionId(1)) {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, gives_up).await.expect("the muted partition keeps a leader");
+    tokio::time::timeout(TIMEOUT, gives_up).await.expect("the muted partition keeps a leader");
     assert!(!revoking.is_finished(), "one partition cannot have the gate yet");
     world.net.muted.lock().clear();
-    let outcome = tokio::time::timeout(PATIENCE, revoking).await.expect("the gate is not delivered").unwrap();
+    let outcome = tokio::time::timeout(TIMEOUT, revoking).await.expect("the gate is not delivered").unwrap();
     assert!(matches!(outcome, Ok(DirectoryOutcome::Gated { .. })), "{outcome:?}");
     for id in &ids {
         match answered(world.node(other), *id, &post_command(*id, actor, 1, 1, Bytes::from("late"))).await {
@@ -431,7 +431,7 @@ async fn a_node_with_an_empty_disk_is_rebuilt_from_snapshots() {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, rebuilt).await.expect("the rebuilt node does not vote");
+    tokio::time::timeout(TIMEOUT, rebuilt).await.expect("the rebuilt node does not vote");
     let installed = world.node(3).stats().snapshots_installed.get();
     assert!(installed >= 3, "{installed} snapshots for the directory and two partitions");
     posted(world.node(3), id, ALICE, 1, 2).await;
@@ -449,14 +449,14 @@ async fn a_node_that_has_missed_the_raise_calls_no_command_too_early() {
         }
     };
     let raise = DirectoryCommand::RaiseApplyVersion { version: ApplyVersions::THIS.highest, members: 0 };
-    tokio::time::timeout(PATIENCE, run(world.node(1), &raise)).await.expect("the version is not raised");
+    tokio::time::timeout(TIMEOUT, run(world.node(1), &raise)).await.expect("the version is not raised");
     world.net.muted.lock().insert(DIRECTORY);
     world.start(NodeId(3));
     let command = DirectoryCommand::CountPosted { posted: Vec::new() };
     let cut_off = world.node(3).run_within(Duration::from_millis(100), &command).await;
     assert!(matches!(cut_off, Err(CallError::Unknown | CallError::Unconfirmed(_))), "{cut_off:?}");
     world.net.muted.lock().clear();
-    tokio::time::timeout(PATIENCE, run(world.node(3), &command)).await.expect("the node does not catch up");
+    tokio::time::timeout(TIMEOUT, run(world.node(3), &command)).await.expect("the node does not catch up");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -482,7 +482,7 @@ async fn an_entry_of_a_newer_release_halts_only_its_partition() {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, halts).await.expect("the partition does not halt on all nodes");
+    tokio::time::timeout(TIMEOUT, halts).await.expect("the partition does not halt on all nodes");
     assert!(unanswered.await.is_err());
     assert_eq!(propose_post(world.node(2), halted, ALICE, 1, 2, Bytes::new()).err(), Some(ProposeError::NoLeader));
     posted(world.node(2), other, ALICE, 1, 1).await;
@@ -541,9 +541,9 @@ async fn a_damaged_state_is_replaced_by_copies_while_the_node_votes() {
             damage_state(&world.path(NodeId(3)));
         }
     };
-    tokio::time::timeout(PATIENCE, damaged).await.expect("the damage is served");
+    tokio::time::timeout(TIMEOUT, damaged).await.expect("the damage is served");
     let (_, runner) = world.nodes.get_mut(&NodeId(3)).unwrap();
-    let error = tokio::time::timeout(PATIENCE, runner.failed()).await.expect("the node keeps its damaged state");
+    let error = tokio::time::timeout(TIMEOUT, runner.failed()).await.expect("the node keeps its damaged state");
     assert!(matches!(error, FatalError::StateDamaged(..)), "{error}");
     world.kill(NodeId(3)).await;
     // A compaction may have replaced the damaged files in the meantime.
@@ -612,7 +612,7 @@ async fn a_flipped_bit_costs_only_the_state_of_its_partition() {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, both_truncated).await.expect("the logs could replace the state");
+    tokio::time::timeout(TIMEOUT, both_truncated).await.expect("the logs could replace the state");
     // One file, so that no block of the other partition is next to the damaged one.
     assert!(world.node(3).state().scrub(&[], |_| true).unwrap());
     world.kill(NodeId(3)).await;
@@ -661,7 +661,7 @@ async fn a_damaged_directory_is_replaced_by_a_copy_while_the_node_votes() {
     let damaged = world.node(3).read_directory(accounts).await;
     assert!(!matches!(damaged, Ok(Ok(_))), "the damage is served");
     let (_, runner) = world.nodes.get_mut(&NodeId(3)).unwrap();
-    let error = tokio::time::timeout(PATIENCE, runner.failed()).await.expect("the node keeps its damaged directory");
+    let error = tokio::time::timeout(TIMEOUT, runner.failed()).await.expect("the node keeps its damaged directory");
     assert!(matches!(error, FatalError::StateDamaged(..)), "{error}");
     world.kill(NodeId(3)).await;
 
@@ -717,7 +717,7 @@ async fn a_node_that_lost_acknowledged_entries_stops_and_cannot_restart() {
     world.start(NodeId(3));
     let (_, runner) = world.nodes.get_mut(&NodeId(3)).unwrap();
     let error =
-        tokio::time::timeout(PATIENCE, runner.failed()).await.expect("the node continues without acknowledged entries");
+        tokio::time::timeout(TIMEOUT, runner.failed()).await.expect("the node continues without acknowledged entries");
     assert!(matches!(&error, FatalError::Replica { reason: ReplicaError::LogLost { .. }, .. }), "{error}");
     assert!(error.advice().contains("cluster replace"), "{}", error.advice());
     world.kill(NodeId(3)).await;
@@ -741,7 +741,7 @@ async fn a_node_rejects_snapshots_while_its_disk_is_almost_full() {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(PATIENCE, refused).await.expect("the snapshot is not rejected");
+    tokio::time::timeout(TIMEOUT, refused).await.expect("the snapshot is not rejected");
     assert_eq!(world.node(3).stats().snapshots_installed.get(), 0);
     world.node(3).stats().disk_low.set(0);
     world.agree().await;

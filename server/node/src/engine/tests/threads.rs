@@ -8,7 +8,7 @@ use tokio::time::timeout;
 use super::*;
 
 /// Ends a test that would wait for ever.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 async fn two_ticks(node: &Node) {
     let until = node.stats().replica_ticks.get() + 2;
@@ -17,7 +17,7 @@ async fn two_ticks(node: &Node) {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
-    timeout(PATIENCE, ticked).await.expect("Raft's clock runs");
+    timeout(TIMEOUT, ticked).await.expect("Raft's clock runs");
 }
 
 /// Blocks the replica thread until the result is dropped.
@@ -39,7 +39,7 @@ async fn a_post_on_a_node_without_peers_needs_only_the_writers() {
     let id = create(&node, ALICE, BOB).await;
     two_ticks(&node).await;
     let _hold = hold_replica_thread(&runner).await;
-    assert_eq!(timeout(PATIENCE, seq(post(&node, id, ALICE, 1, 1))).await, Ok(Seq(2)));
+    assert_eq!(timeout(TIMEOUT, seq(post(&node, id, ALICE, 1, 1))).await, Ok(Seq(2)));
 }
 
 /// Blocks a state writer at its first event, like a stalled disk, until the sender is dropped.
@@ -64,7 +64,7 @@ async fn a_stalled_writer_stops_neither_the_ticks_nor_the_other_writers() {
     let answer = {
         let _stall = stall;
         let answer = post(&node, create(&node, ALICE, BOB).await, ALICE, 1, 1);
-        timeout(PATIENCE, signed_up(&node, "carol")).await.expect("the directory continues");
+        timeout(TIMEOUT, signed_up(&node, "carol")).await.expect("the directory continues");
         two_ticks(&node).await;
         answer
     };
@@ -103,7 +103,7 @@ async fn a_writer_with_a_backlog_reports_each_write() {
     drop(creation);
     let mut unwritten = POSTS;
     while unwritten > 0 {
-        let (events, _hold) = timeout(PATIENCE, writes.recv()).await.unwrap().unwrap();
+        let (events, _hold) = timeout(TIMEOUT, writes.recv()).await.unwrap().unwrap();
         two_ticks(&node).await;
         assert_eq!(node.stats().proposals_queued.get(), unwritten);
         unwritten -= events;

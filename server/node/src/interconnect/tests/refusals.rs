@@ -33,7 +33,7 @@ impl Stranger {
     }
 
     /// Connects to node 1, sends `hello`, and returns why the connection ended.
-    async fn knock(&self, fixture: &Fixture, hello: &Hello) -> ConnectionError {
+    async fn try_to_connect(&self, fixture: &Fixture, hello: &Hello) -> ConnectionError {
         let connection = match self.connect(fixture, 1).await {
             Ok(connection) => connection,
             Err(error) => return error,
@@ -96,7 +96,7 @@ fn alone() -> (Fixture, TestNode, Lines) {
 /// once.
 async fn refused_by_tls(fixture: &Fixture, lines: &Lines, stranger: Stranger, expected: u64, words: &[&str]) {
     for _ in 0..2 {
-        let error = stranger.knock(fixture, &hello(2)).await;
+        let error = stranger.try_to_connect(fixture, &hello(2)).await;
         assert_eq!(alert(&error), Some(expected), "{error:?}");
     }
     eventually("a warning", || lines.warnings(words) > 0).await;
@@ -190,7 +190,7 @@ async fn a_hello_that_does_not_fit_the_certificate_or_the_cluster_is_refused() {
     for (certificate, hello, expected, words) in cases {
         let stranger = Stranger::new(&fixture.files(certificate));
         for _ in 0..2 {
-            let error = stranger.knock(&fixture, &hello).await;
+            let error = stranger.try_to_connect(&fixture, &hello).await;
             assert_eq!(code(&error), expected, "{error}");
             assert!(error.to_string().contains(words[0]), "the other end receives the reason: {error}");
         }

@@ -54,7 +54,7 @@ pub struct CheckAnswer {
 }
 
 pub(super) struct Request {
-    /// The handle of the back end, for the log.
+    /// The handle of the backend, for the log.
     pub(super) bot: String,
     pub(super) body: Result<String, CallError>,
     pub(super) post: Post,
@@ -91,7 +91,7 @@ impl Request {
     }
 }
 
-/// Returns an id that all repeats of a post share. It also covers the content: a back end may
+/// Returns an id that all repeats of a post share. It also covers the content: a backend may
 /// remember its verdicts, and a client can send another text under a number that is still free.
 fn id_of(question: &Question) -> String {
     let Question { conversation, actor, writer, post, .. } = question;

@@ -1,4 +1,4 @@
-//! Limits the open calls of checks on one node, so that no user or back end takes all of them.
+//! Limits the open calls of checks on one node, so that no user or backend takes all of them.
 
 use std::collections::HashMap;
 
@@ -10,9 +10,9 @@ use rove_protocol::ids::AccountId;
 const OF_ACCOUNT: usize = 2 * OPEN_QUESTIONS;
 /// 12,800 posts a second at a round trip of 20 ms.
 const OF_BACKEND: usize = 256;
-/// Each call may need a socket. Beyond this number, a back end gets only its [`RESERVE`].
+/// Each call may need a socket. Beyond this number, a backend gets only its [`RESERVE`].
 const OF_NODE: usize = 1_024;
-/// A back end can open these calls however many others hang.
+/// A backend can open these calls however many others hang.
 const RESERVE: usize = 2 * OF_ACCOUNT;
 
 #[derive(Default)]
@@ -21,7 +21,7 @@ pub(super) struct OpenCalls(Mutex<Counts>);
 #[derive(Default)]
 struct Counts {
     total: usize,
-    /// By back end, and by author within a back end.
+    /// By backend, and by author within a backend.
     open: HashMap<Holder, usize>,
 }
 

@@ -8,7 +8,7 @@ use rove_core::media::Scope;
 use super::Restorer;
 use crate::backup::key::ObjectId;
 use crate::backup::manifest::{Listed, pieces};
-use crate::backup::patience::may_pass;
+use crate::backup::retry_policy::may_pass;
 use crate::backup::{BackupError, kill};
 use crate::config::MediaSection;
 use crate::media::StoredFiles;
@@ -75,7 +75,7 @@ impl Restorer<'_, '_> {
             let mut wanted = Vec::new();
             for listed in list {
                 let ask = |_| async { Some(files.is_in_bucket(listed.scope, listed.file).await) };
-                let is_in_bucket = runtime.block_on(self.patience.repeat(|error: &String| may_pass(error), ask));
+                let is_in_bucket = runtime.block_on(self.retry_policy.repeat(|error: &String| may_pass(error), ask));
                 let failed = |why| BackupError::Store { url: "media.bucket".to_owned(), why };
                 if is_in_bucket.transpose().map_err(failed)? == Some(true)
                     || files.is_on_disk(listed.scope, listed.file)

@@ -37,8 +37,8 @@ use super::founding::{FIRST, Founding};
 use super::journal::Extent;
 use super::manifest::Manifest;
 use super::memory::FILE as MEMORY;
-use super::patience::Patience;
 use super::repository::{Entry, Repository};
+use super::retry_policy::RetryPolicy;
 use super::settings::{self, Placement};
 use super::target::Target;
 use super::{BackupError, Progress, Report, kill, now_ms, size, time};
@@ -59,7 +59,7 @@ pub struct Restored {
 pub fn restore(
     repository: &Repository,
     number: Option<u64>,
-    (placement, patience): (&Placement, &Patience),
+    (placement, retry_policy): (&Placement, &RetryPolicy),
     report: Report<'_>,
 ) -> Result<Restored, BackupError> {
     let dir = &placement.dir;
@@ -90,7 +90,8 @@ pub fn restore(
     let map = founding.map(config.partitions);
     let manifest = &manifest;
     let data_dir = data_dir.as_path();
-    let mut restorer = Restorer { repository, manifest, data_dir, founding, extent, map, patience, progress, report };
+    let mut restorer =
+        Restorer { repository, manifest, data_dir, founding, extent, map, retry_policy, progress, report };
     let filled = restorer.conversations().and_then(|state| {
         notes.extend(restorer.files(&media, &listed)?);
         restorer.directory(&state, entry, newest_ms, &mut notes)
@@ -226,7 +227,7 @@ struct Restorer<'a, 'r> {
     founding: &'a Founding,
     extent: Option<Extent>,
     map: MemberMap,
-    patience: &'a Patience,
+    retry_policy: &'a RetryPolicy,
     progress: Progress,
     report: Report<'r>,
 }

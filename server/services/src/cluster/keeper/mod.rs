@@ -185,12 +185,12 @@ impl MapKeeper {
         nodes.filter(|node| *node != self.me).collect()
     }
 
-    /// Like [`MapKeeper::adopt`], but waits up to `patience` for a slow disk.
-    pub(super) async fn adopt_within(&self, map: &MemberMap, patience: Duration) {
+    /// Like [`MapKeeper::adopt`], but waits up to `timeout` for a slow disk.
+    pub(super) async fn adopt_within(&self, map: &MemberMap, timeout: Duration) {
         self.adopt(map);
         let mut saved = self.records.saved_map();
         let is_saved = saved.wait_for(|saved| saved.as_ref().is_some_and(|saved| saved.version >= map.version));
-        if tokio::time::timeout(patience, is_saved).await.is_ok() {
+        if tokio::time::timeout(timeout, is_saved).await.is_ok() {
             self.adopt(map);
         }
     }

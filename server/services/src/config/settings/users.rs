@@ -1,4 +1,4 @@
-//! The settings of accounts, of their rights and of the log-in.
+//! The settings of accounts, of their rights and of the login.
 
 use super::columns::OmissionRisk::{Change, Fall, Harmless, Rise};
 use super::columns::SettingScope::{Copied, Packed, Shared};

@@ -21,13 +21,13 @@ use crate::wrap::clean_line;
 
 const AGAIN: &str = "repeat the command to continue, or cancel the message in `rove open` with ^X";
 
-/// Sends a message with files, and waits for the answer of the server. `patience` limits the time
+/// Sends a message with files, and waits for the answer of the server. `timeout` limits the time
 /// without progress.
 pub(super) async fn send(
     attempts: &mut Attempts,
     conversation: &Conversation,
     (files, caption, data, options): (&[Chosen], &str, Option<&CustomData>, PostOptions),
-    patience: Limit,
+    timeout: Limit,
 ) -> Result<Outcome, Failure> {
     let of_data = data.map(|data| format!(" {data:?}")).unwrap_or_default();
     let sending = Sending::new(conversation.id(), &format!("{caption:?} {options:?}{of_data}"), files)?;
@@ -55,7 +55,7 @@ pub(super) async fn send(
         id
     };
     let outcome = tokio::select! {
-        outcome = timeline.follow(conversation, id, patience) => outcome?,
+        outcome = timeline.follow(conversation, id, timeout) => outcome?,
         Ok(()) = tokio::signal::ctrl_c() => return Err(Failure::failed(format!("interrupted: {AGAIN}"))),
     };
     if matches!(outcome, Outcome::Refused(ErrorCode::BodyTooLarge)) {
@@ -153,11 +153,11 @@ impl Timeline {
     }
 
     /// Shows the progress of a message until it is in the log or refused.
-    async fn follow(&mut self, conversation: &Conversation, id: ItemId, patience: Limit) -> Result<Outcome, Failure> {
+    async fn follow(&mut self, conversation: &Conversation, id: ItemId, timeout: Limit) -> Result<Outcome, Failure> {
         let mut meter = Meter::new("sending");
         let mut progress = None;
         let mut since = Instant::now();
-        let mut stalled = Box::pin(patience.passed(conversation.client()));
+        let mut stalled = Box::pin(timeout.passed(conversation.client()));
         loop {
             if let Some(outcome) = self.outcome(id) {
                 return Ok(outcome);
@@ -165,7 +165,7 @@ impl Timeline {
             if let Some(now) = self.find(id).and_then(|item| item.upload).filter(|now| Some(*now) != progress) {
                 meter.show(now.sent, now.total);
                 (progress, since) = (Some(now), Instant::now());
-                stalled.set(patience.passed(conversation.client()));
+                stalled.set(timeout.passed(conversation.client()));
             }
             let changed = tokio::select! {
                 biased;

@@ -39,7 +39,7 @@ pub(crate) use fetches::{Fetched, FetchedPage, Scroll, events_from};
 use inbox::Inbox;
 pub(crate) use refusals::{refusal_by_policy, refusal_by_preservation, refusal_of, timed_out};
 use requests::Requests;
-pub(crate) use requests::{Asked, PATIENCE_MS, is_overload, overload_ms};
+pub(crate) use requests::{Asked, TIMEOUT_MS, is_overload, overload_ms};
 use subscriptions::Subscriptions;
 pub(crate) use tickets::{Job, RequestTicket};
 
@@ -143,10 +143,10 @@ impl Exchange {
             }
             LinkEvent::Answered { sent_ms, inbox_version } => self.inbox.heartbeat_answered(sent_ms, inbox_version),
             LinkEvent::NetworkChanged | LinkEvent::Migrated => {}
-            // Commands from the time of the pause get their full time-out.
+            // Commands from the time of the pause get their full timeout.
             LinkEvent::Resumed => {
                 self.resumed_ms = io.now_ms();
-                self.requests.renew(io.now_ms() + PATIENCE_MS);
+                self.requests.renew(io.now_ms() + TIMEOUT_MS);
             }
             LinkEvent::Closed(code) => {
                 self.closed = Some(code);

@@ -15,9 +15,9 @@ use crate::client::io::{ConversationsEvent, Io, Kind, NEW_TOKENS, Output, Questi
 use crate::client::{CallId, StreamId};
 use crate::error::Error;
 
-/// The time-out of a command, including the wait for a connection: as long as a user watches a
+/// The timeout of a command, including the wait for a connection: as long as a user watches a
 /// spinner. A slow link extends it.
-pub(crate) const PATIENCE_MS: u64 = 20_000;
+pub(crate) const TIMEOUT_MS: u64 = 20_000;
 /// The shortest wait before a retry at an overloaded server. A replica that lags by a few entries
 /// has caught up by then.
 const OVERLOAD_MS: u64 = 100;
@@ -72,7 +72,7 @@ impl Requests {
 
     /// Makes the request of a command.
     pub(crate) fn call(&mut self, io: &Io, call: CallId, method: Method, body: Bytes) {
-        self.ask_encoded(RequestTicket::Call(call, io.now_ms() + PATIENCE_MS), method, body);
+        self.ask_encoded(RequestTicket::Call(call, io.now_ms() + TIMEOUT_MS), method, body);
     }
 
     pub(crate) fn request_tokens(&mut self, io: &mut Io) {
@@ -138,7 +138,7 @@ impl Requests {
     pub(crate) fn answered(&mut self, io: &mut Io, response: &Response) -> Option<Asked> {
         let asked = self.all.remove(&response.id.0)?;
         io.progress.answered(Question::Request(asked.method, response.id.0), response.code, io.now_ms());
-        // If a rate limit outlasts the command, the app gets the wait instead of a time-out.
+        // If a rate limit outlasts the command, the app gets the wait instead of a timeout.
         let retry_at_ms = io.now_ms() + u64::from(response.retry_after_ms) + 3 * OVERLOAD_MS;
         let outlasts = response.code == ErrorCode::RateLimited
             && matches!(asked.ticket, RequestTicket::Call(_, deadline_ms) if retry_at_ms >= deadline_ms);

@@ -7,7 +7,7 @@
 //! 1. The list of conversations shows the effect. The command succeeds.
 //! 2. The list is newer than the change, and does not show it: a later change has replaced it. The
 //!    command succeeds. A heartbeat proves this, because its answer names the node's inbox version.
-//! 3. [`PATIENCE_MS`] pass, or the client is closed. The command fails, and may be repeated.
+//! 3. [`TIMEOUT_MS`] pass, or the client is closed. The command fails, and may be repeated.
 //!
 //! A block also waits for the `InboxSynced` that follows the groups' new unread counts.
 //!
@@ -26,7 +26,7 @@ use super::{Feature, encryption, undone_blocks};
 use crate::accounts::people::FoundPeople;
 use crate::accounts::team::PeoplePage;
 use crate::client::conversations::base::Base;
-use crate::client::conversations::exchange::{Asked, PATIENCE_MS, refusal_of, timed_out};
+use crate::client::conversations::exchange::{Asked, TIMEOUT_MS, refusal_of, timed_out};
 use crate::client::io::{ConversationsEvent, Io, LinkEvent, Output};
 use crate::client::{Answer, CallId, ConnectionId};
 use crate::conversation::consent::Standing;
@@ -117,7 +117,7 @@ impl Calls {
             session,
             accepted_ms: now_ms,
             next_heartbeat_ms: now_ms + ASK_AFTER_MS,
-            deadline_ms: now_ms + PATIENCE_MS,
+            deadline_ms: now_ms + TIMEOUT_MS,
         });
     }
 
@@ -259,7 +259,7 @@ fn take_answer(io: &mut Io, base: &mut Base, asked: &Asked, body: &Bytes) {
 impl Feature for Calls {
     fn link_event(&mut self, io: &mut Io, _: &mut Base, event: &LinkEvent) {
         match *event {
-            LinkEvent::Resumed => self.0.iter_mut().for_each(|waiting| waiting.deadline_ms = io.now_ms() + PATIENCE_MS),
+            LinkEvent::Resumed => self.0.iter_mut().for_each(|waiting| waiting.deadline_ms = io.now_ms() + TIMEOUT_MS),
             LinkEvent::Closed(code) => {
                 self.0.drain(..).for_each(|waiting| io.done(waiting.call, Err(Error::Closed(code))));
             }

@@ -32,7 +32,7 @@ const MEASURE_MS: u64 = 200;
 const BEHIND_MS: u64 = 5;
 /// The shortest time between two such measurements. A server takes ten datagrams a second.
 const BEHIND_EVERY_MS: u64 = 125;
-/// Time-out of [`Command::Upload`](crate::client::Command::Upload) without progress. The first
+/// Timeout of [`Command::Upload`](crate::client::Command::Upload) without progress. The first
 /// piece takes 20 s on a very slow link.
 const UPLOAD_MS: u64 = 60_000;
 
@@ -75,7 +75,7 @@ struct Post {
 }
 
 fn measure_ms(io: &Io) -> u64 {
-    MEASURE_MS.max(io.patience().round_trip_ms() / 4)
+    MEASURE_MS.max(io.link_delay().round_trip_ms() / 4)
 }
 
 impl Files {
@@ -175,7 +175,7 @@ impl Files {
             let nodes = session.and(nodes).map(Nodes::home_first).unwrap_or_default();
             let now_ms = io.now_ms();
             let random = io.random();
-            self.uploads.set_patience(io.patience());
+            self.uploads.set_link_delay(io.link_delay());
             let next_ms = self.uploads.advance(&nodes, token, now_ms, random);
             io.wake_at(next_ms.unwrap_or(u64::MAX));
             self.report_progress(io, base);

@@ -48,7 +48,7 @@ impl Feature for Replacements {
     fn changed(&mut self, io: &mut Io, base: &mut Base, id: ConversationId, changed: &Changed) {
         match *changed {
             Changed::Replacing { message, edit } if self.0.len() < AWAITED_EDITS => {
-                let until_ms = io.now_ms() + io.patience().allow_ms(WAIT_MS, ROUND_TRIPS);
+                let until_ms = io.now_ms() + io.link_delay().allow_ms(WAIT_MS, ROUND_TRIPS);
                 self.0.push(AwaitedEdit { conversation: id, message, edit, until_ms });
             }
             Changed::Replacing { message, edit } => erasing::replaced(&mut base.table, id, message, edit),

@@ -30,7 +30,7 @@ const LEFT_OUT_MS: u64 = 60_000;
 pub(crate) struct Profiles {
     own: AccountId,
     names: BTreeMap<AccountId, AccountInfo>,
-    /// Only for bots, and for the users of a back end.
+    /// Only for bots, and for the users of a backend.
     apps: BTreeMap<AccountId, AppInfo>,
     /// The accounts whose handles only look generated: in this run, their profiles had no user id.
     without_user_id: BTreeSet<AccountId>,

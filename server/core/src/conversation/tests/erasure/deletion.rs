@@ -27,7 +27,7 @@ fn take_over(conversation: ConversationId, owner: Actor, demoted: &[Actor]) -> C
     ConversationCommand::Group { conversation, change: GroupChange::TakeOver { owner: owner.account, demoted } }
 }
 
-/// Creates a conversation of Dave as a back end, with Bob as an admin.
+/// Creates a conversation of Dave as a backend, with Bob as an admin.
 fn put(world: &mut World) -> ConversationId {
     let members = vec![(bob().account, Role::Admin)];
     let group = AppGroup { key: "ride".to_owned(), may_create: true, members, ..AppGroup::default() };

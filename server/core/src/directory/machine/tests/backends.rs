@@ -1,4 +1,4 @@
-//! Tests of the users of back ends, and of their tokens.
+//! Tests of the users of backends, and of their tokens.
 
 use super::*;
 use crate::directory::backends::BackendChange;

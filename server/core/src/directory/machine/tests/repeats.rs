@@ -1,4 +1,4 @@
-//! A client repeats its log-in at other nodes, and the commands of the requests that it has closed
+//! A client repeats its login at other nodes, and the commands of the requests that it has closed
 //! reach the log at any later time.
 
 use proptest::prelude::*;
@@ -12,7 +12,7 @@ fn log_in(label: &str) -> DirectoryCommand {
     DirectoryCommand::AddDevice { account: ALICE, verified, device, idempotency: Some(token("key")) }
 }
 
-/// Plays a log-in. Each number of `closed` is a request that the client has closed after so many
+/// Plays a login. Each number of `closed` is a request that the client has closed after so many
 /// answers of the log. `arrivals` says before which commands a late command arrives. Returns
 /// whether the secrets of the last request hold in the end.
 fn last_secrets_hold(version: u16, closed: &[usize], arrivals: &[bool]) -> bool {

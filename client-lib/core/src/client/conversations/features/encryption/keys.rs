@@ -8,12 +8,12 @@ use super::asking::ask_for;
 use super::streams::{encrypted, note_queue};
 use super::{Encryption, REFUSED_MS};
 use crate::client::conversations::base::Base;
-use crate::client::conversations::exchange::{Job, PATIENCE_MS, RequestTicket, overload_ms};
+use crate::client::conversations::exchange::{Job, RequestTicket, TIMEOUT_MS, overload_ms};
 use crate::client::conversations::table::handles;
 use crate::client::io::Io;
 use crate::client::{Answer, CallId};
 use crate::conversation::consent::Standing;
-use crate::encryption::{Check, EncryptionStatus, Keyring, KeysCommand, Secret, Wish};
+use crate::encryption::{Check, EncryptionStatus, Keyring, KeysCommand, KeysRequest, Secret};
 use crate::error::{Error, describe};
 
 /// The wait before a look at the own keys after a Welcome or a removal. Many of them cause one.
@@ -43,8 +43,8 @@ pub(super) struct Keys {
     was_doubted: bool,
     /// The server's time of a look after which old packages may be deleted.
     forgets_after: Option<u64>,
-    /// The commands that wait, each with its deadline and, until it is carried out, its wish.
-    calls: Vec<(CallId, u64, Option<Wish>)>,
+    /// The commands that wait, each with its deadline and, until it is carried out, its request.
+    calls: Vec<(CallId, u64, Option<KeysRequest>)>,
 }
 
 impl Keys {
@@ -82,10 +82,10 @@ impl Encryption {
             return io.done(call, EncryptionStatus::Unsupported.check().map(|()| Answer::Done));
         };
         keyring.wall_ms = io.wall_ms();
-        let wish = match command {
-            KeysCommand::Enable => Some(Wish::Enable),
-            KeysCommand::Reset => Some(Wish::Reset),
-            KeysCommand::Adopt(shared) => Some(Wish::Adopt(shared)),
+        let keys_request = match command {
+            KeysCommand::Enable => Some(KeysRequest::Enable),
+            KeysCommand::Reset => Some(KeysRequest::Reset),
+            KeysCommand::Adopt(shared) => Some(KeysRequest::Adopt(shared)),
             KeysCommand::AskAboutReaders(asks) => {
                 keyring.asks_about_readers = Some(asks);
                 self.keys_changed(base);
@@ -111,14 +111,14 @@ impl Encryption {
                 None
             }
         };
-        if wish.is_none() {
+        if keys_request.is_none() {
             self.keys_changed(base);
             self.sharing.share(io, call);
         } else if let Some(code) = base.exchange.closed() {
             io.done(call, Err(Error::Closed(code)));
         } else {
             let keys = &mut self.keys;
-            keys.calls.push((call, io.now_ms() + PATIENCE_MS, wish));
+            keys.calls.push((call, io.now_ms() + TIMEOUT_MS, keys_request));
             keys.due_ms = 0;
         }
     }
@@ -252,9 +252,10 @@ impl Encryption {
         let now_ms = base.exchange.time_ms(io);
         let mut calls = std::mem::take(&mut self.keys.calls);
         let Some(keyring) = base.table.keyring_mut() else { return };
-        calls.retain_mut(|(call, _, wish)| {
-            let is_granted =
-                wish.take().is_none_or(|wish| keyring.grant(&wish, keys, writer, [secret(io), secret(io)]));
+        calls.retain_mut(|(call, _, keys_request)| {
+            let is_granted = keys_request
+                .take()
+                .is_none_or(|keys_request| keyring.grant(&keys_request, keys, writer, [secret(io), secret(io)]));
             if !is_granted {
                 io.done(*call, EncryptionStatus::NeedsLink.check().map(|()| Answer::Done));
             }
@@ -286,7 +287,7 @@ impl Encryption {
         let keys = &mut self.keys;
         (keys.is_checked, keys.checked_ms, keys.forgets_after) = (true, now_ms, Some(now_ms));
         keys.due_ms = keys.due_ms.min(io.now_ms().saturating_add(every_ms));
-        for (call, ..) in keys.calls.extract_if(.., |(.., wish)| wish.is_none()) {
+        for (call, ..) in keys.calls.extract_if(.., |(.., keys_request)| keys_request.is_none()) {
             match status.check() {
                 Ok(()) => io.done_when_stored(call, Answer::Done),
                 Err(error) => io.done(call, Err(error)),

@@ -49,7 +49,7 @@ impl Sharing {
 
     /// Answers a command after the next exchange.
     pub(super) fn share(&mut self, io: &Io, call: CallId) {
-        self.calls.push((call, io.now_ms() + io.patience().allow_ms(WAIT_MS, 3)));
+        self.calls.push((call, io.now_ms() + io.link_delay().allow_ms(WAIT_MS, 3)));
         self.begin_again();
     }
 

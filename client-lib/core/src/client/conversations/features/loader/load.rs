@@ -11,7 +11,7 @@ use rove_protocol::ids::{ConversationId, Seq};
 use super::Loader;
 use super::desk::{Condition, Desk, Reply, Wait, lock};
 use crate::client::conversations::base::Base;
-use crate::client::conversations::exchange::{PATIENCE_MS, overload_ms};
+use crate::client::conversations::exchange::{TIMEOUT_MS, overload_ms};
 use crate::client::conversations::features::feeds::Feeds;
 use crate::client::conversations::table::witness;
 use crate::client::io::{Io, Read, ReadStart};
@@ -49,7 +49,7 @@ impl Deadline {
         if let Some(code) = base.exchange.closed() {
             return Err(Error::Closed(code));
         }
-        let deadline_ms = self.begun_ms.max(base.exchange.resumed_ms()) + PATIENCE_MS;
+        let deadline_ms = self.begun_ms.max(base.exchange.resumed_ms()) + TIMEOUT_MS;
         if io.is_overdue(deadline_ms) { Err(Error::timeout(self.activity)) } else { Ok(()) }
     }
 }

@@ -9,7 +9,7 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use futures::FutureExt as _;
-use rove_client_core::connection::knock::KNOCK_MS;
+use rove_client_core::connection::probe::PROBE_ANSWER_MS;
 use rove_client_core::types::Carrier;
 use tokio::net::UdpSocket;
 
@@ -25,12 +25,12 @@ const UNKNOWN_VERSION: u32 = 0x1a2a_3a4a;
 const PACKET: usize = 1_200;
 /// The length of a connection id, as for the first packet of a handshake.
 const ID: u8 = 8;
-/// The time until a knock before a handshake is repeated. Each takes 0.6 s at 16 kbit/s.
+/// The time until a probe before a handshake is repeated. Each takes 0.6 s at 16 kbit/s.
 const REPEAT_AFTER: Duration = Duration::from_millis(1_500);
 
 impl Network {
-    /// Returns whether `node` (`host:port`) answers within [`KNOCK_MS`].
-    pub(crate) async fn knock(&self, node: &str, carrier: Carrier) -> bool {
+    /// Returns whether `node` (`host:port`) answers within [`PROBE_ANSWER_MS`].
+    pub(crate) async fn probe(&self, node: &str, carrier: Carrier) -> bool {
         let race = Race::new(&self.pace, None);
         let addresses = async {
             // A resolver blocks a thread for seconds in an outage, so it is the last resort.
@@ -39,20 +39,20 @@ impl Network {
                 None => resolve(node).await,
             }
         };
-        let knock = async {
+        let probe = async {
             if carrier == Carrier::WebSocket {
                 let target = Target { addresses: addresses.boxed(), ..Target::new(node) };
                 return self.tcp.reach(target, &race, &|_| async { Ok(()) }.boxed()).await;
             }
             let one = |address| async move { over_udp(address).await.map_err(lost) }.boxed();
-            let knocks = addresses.await?.into_iter().map(one).collect();
-            race.first_of(knocks).await
+            let probes = addresses.await?.into_iter().map(one).collect();
+            race.first_of(probes).await
         };
-        matches!(tokio::time::timeout(Duration::from_millis(KNOCK_MS), knock).await, Ok(Ok(())))
+        matches!(tokio::time::timeout(Duration::from_millis(PROBE_ANSWER_MS), probe).await, Ok(Ok(())))
     }
 }
 
-/// Knocks at `address` at most twice, and waits for an answer or an error. No time limit.
+/// Probes `address` at most twice, and waits for an answer or an error. No time limit.
 pub(super) async fn twice(address: SocketAddr) -> io::Result<()> {
     tokio::select! {
         first = over_udp(address) => first,

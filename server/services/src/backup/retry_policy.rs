@@ -16,7 +16,7 @@ const FIRST_LIMIT: Duration = Duration::from_secs(30);
 const PAUSES: Backoff<Duration> = Backoff::new(Duration::from_millis(250), Duration::from_secs(5));
 
 #[derive(Clone)]
-pub struct Patience {
+pub struct RetryPolicy {
     /// How long a request is repeated.
     pub(super) within: Duration,
     /// Receives the reason for each repeat.
@@ -25,7 +25,7 @@ pub struct Patience {
     pub(super) stop: CancellationToken,
 }
 
-impl Patience {
+impl RetryPolicy {
     /// For work that takes long anyway. 5 minutes outlast a restart of the store or of a router.
     pub fn long(stop: CancellationToken, tell: impl Fn(&str) + Send + Sync + 'static) -> Self {
         Self { within: Duration::from_secs(300), tell: Arc::new(tell), stop }
@@ -79,13 +79,13 @@ mod tests {
 
     #[tokio::test]
     async fn a_request_that_hangs_gets_longer_limits_for_minutes() {
-        let patience = Patience::long(CancellationToken::new(), |_| {});
+        let retry_policy = RetryPolicy::long(CancellationToken::new(), |_| {});
         let mut limits = Vec::new();
         let hang = |limit: Duration| {
             limits.push(limit.as_secs());
             std::future::ready(None::<Result<(), String>>)
         };
-        assert_eq!(patience.repeat(|_| true, hang).await, None);
+        assert_eq!(retry_policy.repeat(|_| true, hang).await, None);
         assert_eq!(limits, [30, 60, 120, 240]);
     }
 }

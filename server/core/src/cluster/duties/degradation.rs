@@ -1,8 +1,9 @@
 //! Decides whether a node is so much worse than another one that it gives up all duties.
 //!
-//! A node is *sick* if a part of it is slow for seconds, if its links to the voters are poor, or if
-//! it lags for long, and another node is better off. If all nodes are slow, or the node is alone,
-//! it keeps serving. So it does if its log is slow, and the others have no majority without it.
+//! A node is *degraded* if a part of it is slow for seconds, if its links to the voters are poor,
+//! or if it lags for long, and another node is better off. If all nodes are slow, or the node is
+//! alone, it keeps serving. So it does if its log is slow, and the others have no majority without
+//! it.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -38,7 +39,7 @@ const LAG_LASTS_MS: u64 = 3_000;
 
 /// The reason why a node gives up its duties.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Sickness {
+pub enum Degradation {
     Slow(Part),
     /// The node has only poor links to the other voters of some partition, or a poor link to a
     /// leader that does not move.
@@ -48,15 +49,15 @@ pub enum Sickness {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct SicknessWatch {
+pub(super) struct DegradationWatch {
     /// The last symptom, until the node has recovered.
-    symptom: Option<Sickness>,
+    symptom: Option<Degradation>,
     seen_ms: Option<u64>,
     wait_ms: u64,
     poor_link_to_leader: Since,
     lag: Since,
     /// True if another node was healthier than this one at the last decision.
-    is_sick: bool,
+    is_degraded: bool,
     /// True if the log has finished slow writes since the symptom began.
     has_slow_log: bool,
     /// True if commits waited for the slow log of this node at the last decision, whichever node
@@ -64,45 +65,45 @@ pub(super) struct SicknessWatch {
     is_needed: bool,
 }
 
-impl SicknessWatch {
-    /// Returns the sickness for which the node gives up its duties now. After a symptom, it does so
-    /// while it is one of the `lagging` nodes: its clients would wait for the whole backlog.
-    pub(super) fn look(&mut self, view: &View, me: NodeId, lagging: &Lagging, now_ms: u64) -> Option<Sickness> {
+impl DegradationWatch {
+    /// Returns the degradation for which the node gives up its duties now. After a symptom, it does
+    /// so while it is one of the `lagging` nodes: its clients would wait for the whole backlog.
+    pub(super) fn look(&mut self, view: &View, me: NodeId, lagging: &Lagging, now_ms: u64) -> Option<Degradation> {
         let own = view.health.get(&me)?;
         let lags = lagging.contains_key(&me);
         // Such a node hears nothing of the others, and serves nobody.
         if own.slowest.is_some_and(|slowest| slowest.part == Part::Replicas && slowest.waiting >= STUCK) {
-            return Some(Sickness::Slow(Part::Replicas));
+            return Some(Degradation::Slow(Part::Replicas));
         }
         let is_poor = |leader: &NodeId| own.links.get(leader).is_some_and(|link| link.is_poor);
         let has_poor_link = view.leaders.values().flatten().any(is_poor);
         let is_stranded = self.poor_link_to_leader.lasts(has_poor_link, LEADER_MOVES_MS, now_ms);
         let lags_alone = lags_alone(view, me, lagging);
         let is_behind = self.lag.lasts(lags_alone && view.has_started, LAG_LASTS_MS, now_ms)
-            && self.symptom.is_none_or(|earlier| earlier == Sickness::Lagging);
+            && self.symptom.is_none_or(|earlier| earlier == Degradation::Lagging);
         let symptom = symptom(view, me, own)
-            .or(is_stranded.then_some(Sickness::PoorLinks))
-            .or(is_behind.then_some(Sickness::Lagging));
+            .or(is_stranded.then_some(Degradation::PoorLinks))
+            .or(is_behind.then_some(Degradation::Lagging));
         // The replay of a log keeps the state busy for long, but writes little to the log.
-        let counts = view.has_started || matches!(symptom, Some(Sickness::Slow(Part::Log | Part::DataDir)));
+        let counts = view.has_started || matches!(symptom, Some(Degradation::Slow(Part::Log | Part::DataDir)));
         self.note(if counts { symptom } else { None }, lags, now_ms);
-        let faster = if std::mem::take(&mut self.is_sick) { FASTER / 2 } else { FASTER };
+        let faster = if std::mem::take(&mut self.is_degraded) { FASTER / 2 } else { FASTER };
         self.has_slow_log = self.symptom.is_some() && (self.has_slow_log || own.sync * FASTER >= SLOW);
         let is_only_slow = own.slowest.is_none_or(|slowest| slowest.part.uses_disk() && slowest.waiting < HANGS);
         self.is_needed = self.has_slow_log && is_only_slow && completes_a_majority(view, me);
-        let sickness = self.symptom?;
-        if self.is_needed && sickness != Sickness::PoorLinks {
+        let degradation = self.symptom?;
+        if self.is_needed && degradation != Degradation::PoorLinks {
             return None;
         }
-        let is_better = |health: &Health| match sickness {
-            Sickness::Slow(_) => health.delay().max(health.sync) * faster <= own.delay().max(SLOW),
-            Sickness::PoorLinks => health.links.values().any(|link| !link.is_poor),
-            Sickness::Lagging => !lags,
+        let is_better = |health: &Health| match degradation {
+            Degradation::Slow(_) => health.delay().max(health.sync) * faster <= own.delay().max(SLOW),
+            Degradation::PoorLinks => health.links.values().any(|link| !link.is_poor),
+            Degradation::Lagging => !lags,
         };
         // A node of an older release reports no health.
         let mut others = view.heirs.keys().filter(|node| **node != me);
-        self.is_sick = lags_alone || others.any(|node| view.health.get(node).is_none_or(is_better));
-        self.is_sick.then_some(sickness)
+        self.is_degraded = lags_alone || others.any(|node| view.health.get(node).is_none_or(is_better));
+        self.is_degraded.then_some(degradation)
     }
 
     /// Returns whether a handover would help nobody, because the others need this node's log.
@@ -110,7 +111,7 @@ impl SicknessWatch {
         self.is_needed
     }
 
-    fn note(&mut self, symptom: Option<Sickness>, lags: bool, now_ms: u64) {
+    fn note(&mut self, symptom: Option<Degradation>, lags: bool, now_ms: u64) {
         let quiet_ms = self.seen_ms.map(|seen_ms| now_ms.saturating_sub(seen_ms));
         if symptom.is_none() {
             self.symptom.take_if(|_| !lags && quiet_ms >= Some(self.wait_ms));
@@ -174,7 +175,7 @@ pub(super) fn is_quick(view: &View, node: NodeId) -> bool {
     view.health.get(&node).is_none_or(|health| health.delay().max(health.sync) * FASTER <= SLOW)
 }
 
-/// Returns the other nodes that are sick, unless some partition has no majority without them.
+/// Returns the other nodes that are degraded, unless some partition has no majority without them.
 pub(super) fn avoided(view: &View, me: NodeId) -> BTreeSet<NodeId> {
     let has_majority =
         |voters: &Vec<NodeId>| 2 * voters.iter().filter(|voter| view.heirs.contains_key(voter)).count() > voters.len();
@@ -185,13 +186,13 @@ pub(super) fn avoided(view: &View, me: NodeId) -> BTreeSet<NodeId> {
     slow.map(|(node, _)| *node).filter(|node| *node != me && !view.heirs.contains_key(node)).collect()
 }
 
-fn symptom(view: &View, me: NodeId, own: &Health) -> Option<Sickness> {
+fn symptom(view: &View, me: NodeId, own: &Health) -> Option<Degradation> {
     if let Some(slowest) = own.slowest.filter(|slowest| slowest.lasts) {
-        return Some(Sickness::Slow(slowest.part));
+        return Some(Degradation::Slow(slowest.part));
     }
     let are_poor = |voters: &Vec<NodeId>| {
         let mut links = voters.iter().filter(|voter| **voter != me).filter_map(|voter| own.links.get(voter)).peekable();
         links.peek().is_some() && links.all(|link| link.is_poor)
     };
-    view.voters.values().any(are_poor).then_some(Sickness::PoorLinks)
+    view.voters.values().any(are_poor).then_some(Degradation::PoorLinks)
 }

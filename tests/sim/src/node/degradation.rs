@@ -19,7 +19,7 @@ const BUSY_US: u64 = 100_000;
 
 /// A lasting fault of a disk.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum SickDisk {
+pub enum DegradedDisk {
     LogHangs,
     /// Each write of the log takes this many microseconds longer.
     SlowLog(u64),

@@ -1,8 +1,8 @@
-// The knocks of a browser: requests for `/healthz`.
+// The probes of a browser: requests for `/healthz`.
 //
 // Each request may cost a TLS handshake, and one a second is more than a slow link carries. So few
-// run at a time, and a request outlives its knock. Its answer then goes to the oldest waiting
-// knock, which shows the engine that the link is slow.
+// run at a time, and a request outlives its probe. Its answer then goes to the oldest waiting
+// probe, which shows the engine that the link is slow.
 
 import { readBody } from "../network.ts";
 import { BARE } from "./diagnosis.ts";
@@ -12,20 +12,20 @@ const MAX_REQUESTS = 6;
 /** 60 s: at 16 kbit/s, the certificates for these requests alone take 20 s. */
 const REQUEST_MS = 60_000;
 
-interface Knock {
+interface Probe {
   readonly origin: string;
   readonly answered: () => void;
   isSent?: boolean;
 }
 
-/** The knocks for which the engine still waits, oldest first. */
-const waiting = new Set<Knock>();
-const running = new Set<Knock>();
+/** The probes for which the engine still waits, oldest first. */
+const waiting = new Set<Probe>();
+const running = new Set<Probe>();
 
-const toNode = (knocks: Set<Knock>, origin: string) => [...knocks].filter((it) => it.origin === origin);
+const toNode = (probes: Set<Probe>, origin: string) => [...probes].filter((it) => it.origin === origin);
 
 /** Resolves if the node answers before `signal` aborts. */
-export function knock(origin: string, signal: AbortSignal): Promise<void> {
+export function probe(origin: string, signal: AbortSignal): Promise<void> {
   return new Promise((answered, reject) => {
     const own = { origin, answered };
     waiting.add(own);
@@ -34,7 +34,7 @@ export function knock(origin: string, signal: AbortSignal): Promise<void> {
   });
 }
 
-async function send(own: Knock): Promise<void> {
+async function send(own: Probe): Promise<void> {
   own.isSent = true;
   running.add(own);
   const isAnswered = await isNode(own.origin).catch(() => false);
@@ -42,14 +42,14 @@ async function send(own: Knock): Promise<void> {
   if (!isAnswered) return void waiting.delete(own);
   const heir = waiting.has(own) ? own : toNode(waiting, own.origin)[0];
   if (heir && waiting.delete(heir)) heir.answered();
-  // After a tunnel, the newest knock can still get a prompt answer.
+  // After a tunnel, the newest probe can still get a prompt answer.
   const newest = toNode(waiting, own.origin).at(-1);
   if (newest && !newest.isSent) await send(newest);
 }
 
 /** Returns false if a portal or a proxy answers in place of the node. */
 async function isNode(origin: string): Promise<boolean> {
-  // Unanswered knocks fill their pool of sockets. Requests without credentials have another pool.
+  // Unanswered probes fill their pool of sockets. Requests without credentials have another pool.
   const how = { credentials: "same-origin", signal: AbortSignal.timeout(REQUEST_MS) } as const;
   const response = await fetch(`${origin}/healthz`, { ...BARE, ...how });
   return response.ok && new TextDecoder().decode(await readBody(response)).trim() === "ok";

@@ -1,26 +1,26 @@
-//! Time-outs that fit the link.
+//! Timeouts that fit the link.
 //!
-//! A short time-out finds a dead node soon, and shuts out a slow link. So each time-out of the
+//! A short timeout finds a dead node soon, and shuts out a slow link. So each timeout of the
 //! client has a base for good links, follows the measured round trip, and doubles when it expires.
 
 use rove_protocol::backoff::Backoff;
 
-/// Limit of a time-out that has grown. A WebSocket session needs about 20 s at a round trip of 3 s
+/// Limit of a timeout that has grown. A WebSocket session needs about 20 s at a round trip of 3 s
 /// and 16 kbit/s, and more if other data fills the link.
-pub const MAX_PATIENCE_MS: u64 = 60_000;
+pub const MAX_TIMEOUT_MS: u64 = 60_000;
 
-/// The round trip from which a link is slow. The base time-outs are made for shorter ones.
+/// The round trip from which a link is slow. The base timeouts are made for shorter ones.
 pub const SLOW_ROUND_TRIP_MS: u64 = 500;
 
 /// The evidence on how slow the link is.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Patience {
+pub struct LinkDelay {
     /// 0: not measured, or not slow.
     round_trip_ms: u64,
     time_outs: u32,
 }
 
-impl Patience {
+impl LinkDelay {
     pub fn round_trip_ms(self) -> u64 {
         self.round_trip_ms
     }
@@ -30,17 +30,17 @@ impl Patience {
         self.round_trip_ms = round_trip_ms;
     }
 
-    /// Returns the patience for work that has timed out so many more times in a row.
+    /// Returns the evidence for work that has timed out so many more times in a row.
     #[must_use]
     pub fn after(self, time_outs: u32) -> Self {
         Self { time_outs: self.time_outs.saturating_add(time_outs), ..self }
     }
 
-    /// Returns the time-out of work that needs `round_trips`, and gets `base_ms` on a good link.
+    /// Returns the timeout of work that needs `round_trips`, and gets `base_ms` on a good link.
     /// Each round trip counts twice, for lost packets and full queues.
     pub fn allow_ms(self, base_ms: u64, round_trips: u64) -> u64 {
         let first_ms = base_ms.max(self.round_trip_ms.saturating_mul(2 * round_trips));
-        Backoff::new(first_ms, MAX_PATIENCE_MS).delay(self.time_outs).max(base_ms)
+        Backoff::new(first_ms, MAX_TIMEOUT_MS).delay(self.time_outs).max(base_ms)
     }
 }
 
@@ -61,10 +61,10 @@ mod tests {
 
     #[test]
     fn a_time_out_follows_the_round_trip_and_doubles_up_to_its_limit() {
-        let mut patience = Patience::default();
-        assert_eq!([0, 1, 2, u32::MAX].map(|n| patience.after(n).allow_ms(3_000, 3)), [3_000, 6_000, 12_000, 60_000]);
-        patience.measured(3_000);
-        assert_eq!([0, 1].map(|n| patience.after(n).allow_ms(3_000, 3)), [18_000, 36_000]);
-        assert_eq!(patience.after(5).allow_ms(90_000, 1), 90_000);
+        let mut link_delay = LinkDelay::default();
+        assert_eq!([0, 1, 2, u32::MAX].map(|n| link_delay.after(n).allow_ms(3_000, 3)), [3_000, 6_000, 12_000, 60_000]);
+        link_delay.measured(3_000);
+        assert_eq!([0, 1].map(|n| link_delay.after(n).allow_ms(3_000, 3)), [18_000, 36_000]);
+        assert_eq!(link_delay.after(5).allow_ms(90_000, 1), 90_000);
     }
 }
