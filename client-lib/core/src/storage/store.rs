@@ -30,9 +30,6 @@ use crate::connection::pins::AnnouncedPins;
 use crate::fields::StoredList as _;
 use crate::types::AccountInfo;
 
-/// As the partition of a [`Change::Inbox`], it stands for [`Fact::Restore`].
-pub const RESTORE: PartitionId = PartitionId(0);
-
 /// The account and device of the store. There is one such row.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct AccountRow {
@@ -345,8 +342,6 @@ pub enum Change {
     Name(NameRow),
     /// Deletes the names of all accounts.
     ForgetNames,
-    /// The nodes of the cluster, best first.
-    Nodes(Vec<String>),
     Fact(Fact),
 }
 
@@ -362,7 +357,7 @@ impl Change {
     pub fn is_durable(&self) -> bool {
         match self {
             // These are rare, and still useful when the server that sent them is gone.
-            Self::Account(_) | Self::Writer(_) | Self::Nodes(_) => true,
+            Self::Account(_) | Self::Writer(_) => true,
             Self::Fact(fact) => fact.is_durable(),
             Self::Outbox { change, .. } => change.is_durable(),
             Self::Keys { is_durable, .. } => *is_durable,

@@ -9,7 +9,7 @@ use rove_protocol::wire::Wire as _;
 
 use super::key::{Key, WHOLE_LOG};
 use super::map::{EventPages, Order, Transaction, references};
-use super::store::{Change, Fact, RESTORE};
+use super::store::Change;
 use crate::error::Error;
 use crate::messages::erasure::Erasure;
 use crate::messages::timeline::target;
@@ -21,9 +21,7 @@ impl Change {
         match self {
             Self::Account(row) => map.put(Key::Account, &row.to_bytes()),
             Self::Writer(writer) => map.put(Key::Writer, &writer.to_bytes()),
-            Self::Fact(fact) => put_fact(map, fact),
-            Self::Nodes(nodes) => put_fact(map, &Fact::Nodes(nodes.clone())),
-            Self::Inbox(RESTORE, time) => put_fact(map, &Fact::Restore(time.0)),
+            Self::Fact(fact) => map.put(fact.key(), &fact.encode()),
             Self::Conversation(row) => map.put(Key::Conversation(row.id), &row.to_bytes()),
             Self::Event { conversation, seq, refers_to, encoded } => {
                 put_event(map, *conversation, *seq, *refers_to, encoded)
@@ -56,10 +54,6 @@ impl Change {
             Self::ForgetNames => map.delete(Key::Name(AccountId(0))..=Key::Name(AccountId(u64::MAX))),
         }
     }
-}
-
-fn put_fact(map: &mut impl Transaction, fact: &Fact) -> Result<(), Error> {
-    map.put(fact.key(), &fact.encode())
 }
 
 fn put_event(

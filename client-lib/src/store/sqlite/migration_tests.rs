@@ -15,9 +15,9 @@ use super::{connect, load, schema};
 
 /// The variable that gives the child process its store.
 const STORE: &str = "ROVE_TEST_MIGRATED_STORE";
-/// The steps of the limit, in blocks of 512 bytes: a little over three frames of the WAL, so that
+/// The steps of the limit, in blocks of 512 bytes: a little over one frame of the WAL, so that
 /// the writes end at different places within frames.
-const STEP_BLOCKS: usize = 25;
+const STEP_BLOCKS: usize = 11;
 /// A smaller limit than 32 KiB stops SQLite at the index of its WAL, before the migration.
 const FIRST_BLOCKS: usize = 64;
 
