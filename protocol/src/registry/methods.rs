@@ -24,8 +24,8 @@ use super::ErrorCode;
 #[doc(hidden)]
 #[macro_export]
 macro_rules! for_each_method {
-    ($call:path $(, $first:tt)*) => {
-        $call! {
+    ($($call:ident)::+ $(, $first:tt)*) => {
+        $($call)::+! {
             $($first)*
             /// Returns the direct conversation with an account. Creates it if there is none.
             CreateDirect = 0x01 (CreateDirect) -> ConversationInfo {

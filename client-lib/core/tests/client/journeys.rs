@@ -285,7 +285,10 @@ fn a_lively_chat_is_back_in_time_after_each_change_and_tunnel() {
                     world.deliver(is_talker, if is_talker { 250 } else { 200 });
                 }
                 1 => {
-                    world.tunnel(if long_ms % 2 == 0 { Outage::Silent } else { Outage::Refusing }, 4_000 + long_ms);
+                    world.tunnel(
+                        if long_ms.is_multiple_of(2) { Outage::Silent } else { Outage::Refusing },
+                        4_000 + long_ms,
+                    );
                     world.deliver(is_talker, 2_000);
                 }
                 2 => {

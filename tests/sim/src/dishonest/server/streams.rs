@@ -136,7 +136,7 @@ impl Server {
             if lines.as_ref() == Some(&new) {
                 continue;
             }
-            let Some(stream) = inbox else { continue };
+            let Some(stream) = *inbox else { continue };
             let mut frames = Vec::new();
             for line in new.iter().filter(|line| lines.as_ref().is_none_or(|old| !old.contains(line))) {
                 line.put_frame(&mut frames);

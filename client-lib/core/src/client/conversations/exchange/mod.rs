@@ -182,7 +182,7 @@ impl Exchange {
         }
         match conv.row.kind {
             ConversationKind::Direct => {
-                self.requests.ask(RequestTicket::Create(id), &CreateDirect { peer: conv.row.peer })
+                self.requests.ask(RequestTicket::Create(id), &CreateDirect { peer: conv.row.peer });
             }
             _ if is_notes => self.requests.ask(RequestTicket::Create(id), &create_notes()),
             _ => return,
