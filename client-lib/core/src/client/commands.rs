@@ -9,7 +9,7 @@ use super::conversations::{Conversations, lost};
 use super::decisions::{begin_log_out, sibling_leaves};
 use super::{Answer, CallId, Client, Command};
 use crate::error::Error;
-use crate::storage::store::{Change, Fact};
+use crate::storage::store::Fact;
 
 impl Client {
     /// Commands that do not return early are answered at once.
@@ -119,6 +119,6 @@ impl Client {
 }
 
 fn store_nodes(io: &mut super::io::Io, call: CallId, nodes: Vec<String>) {
-    io.write(Change::Fact(Fact::Nodes(nodes)));
+    io.write_fact(Fact::Nodes(nodes));
     io.done_when_stored(call, Answer::Done);
 }

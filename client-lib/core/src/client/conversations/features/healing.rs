@@ -35,7 +35,7 @@ use crate::outbox::Effects;
 use crate::storage::comparison::{Comparison, Difference, Step, id_of};
 use crate::storage::lost::LostMessage;
 use crate::storage::record::DeviceRecord;
-use crate::storage::store::{Change, Fact};
+use crate::storage::store::Fact;
 
 /// The shortest wait after a failed step. After a restore, all clients come to one node at once.
 const RETRY_MS: u32 = 1_000;
@@ -122,7 +122,7 @@ impl Healing {
             }
         }
         if base.exchange.doubts.is_empty() && std::mem::take(&mut self.is_unfinished) {
-            io.write(Change::Fact(Fact::Restore(io.restored_ms)));
+            io.write_fact(Fact::Restore(io.restored_ms));
             // Until now, a client that was killed has needed the old names for its lost messages.
             base.table.profiles().store_names(io);
             self.handles = Vec::new();
