@@ -2,6 +2,7 @@
 //!
 //! `ROVE_WRITE_EXAMPLES=1 cargo test -p rove-protocol --test protocol methods` writes their tables
 //! in `spec/`.
+#![allow(clippy::expect_used, reason = "a test may panic")]
 
 use bytes::Bytes;
 use rove_protocol::message::{Body as _, Browse, BrowsePeople, MethodCall};
