@@ -188,7 +188,7 @@ fn every_log_message_of_the_page_exists_in_the_server() {
     let rows = first_cells(&page, "| Server message |");
     assert!(rows.len() > 50, "{rows:?}");
     let mut server = String::new();
-    for dir in ["server/src", "server/core/src"] {
+    for dir in ["server/src", "server/api/src", "server/services/src", "server/node/src", "server/core/src"] {
         sources(&root().join(dir), &mut server);
     }
     // Only strings count, not comments and names.
