@@ -6,7 +6,7 @@
 //! - [`storage`] keeps the Raft log, the conversation state and the directory on disk.
 //! - [`interconnect`] is the transport between nodes.
 //! - [`tls`] loads the certificate for clients.
-//! - [`limits`] has the rate limits, and [`metrics`] the types in which all parts count.
+//! - [`limits`] has the rate limits, and [`metrics`](mod@metrics) the types in which all parts count.
 //! - [`streams`] queues the output of a node.
 #![cfg_attr(not(test), deny(clippy::print_stdout, clippy::print_stderr))]
 

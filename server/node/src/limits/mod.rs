@@ -1,7 +1,7 @@
 //! Gives every client its share: no client, account or network can take from others what they need.
 //!
 //! - [`Places`] limits how many of something exist at once.
-//! - [`Rotation`] is a queue in which owners take turns. [`Turns`] lets tasks wait in one.
+//! - `Rotation` is a queue in which owners take turns. [`Turns`] lets tasks wait in one.
 //! - [`Buckets`] limits how often something happens.
 //! - [`Refusals`] counts how often clients were refused.
 //!

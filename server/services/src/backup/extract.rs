@@ -12,7 +12,7 @@ use super::manifest::pieces;
 use super::repository::Entry;
 use super::{BackupError, Progress, Report, Repository};
 
-/// The directory of an [`Extract`] in the data directory.
+/// The directory of an extract in the data directory.
 pub const RECOVERING: &str = "recovering";
 
 /// The partition of a conversation, as a backup has it.

@@ -74,7 +74,7 @@ impl StoredFiles {
     }
 
     /// Creates a posted file. It has its name at once, so no node may use the directory before
-    /// [`NewFile::finish`].
+    /// `NewFile::finish`.
     pub fn create(&self, scope: Scope, file: FileRef) -> io::Result<NewFile> {
         Ok(NewFile { on_disk: self.disk.create_posted(scope, file.sha256)?, file, hasher: Hasher::default() })
     }
