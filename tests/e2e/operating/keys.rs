@@ -148,7 +148,8 @@ async fn after_a_theft_the_keys_of_the_old_disk_open_nothing() {
     cluster.node_mut(3).kill();
     let stolen = cluster.home(3);
     let token = at(&cluster.home(1), &["cluster", "remove", "3", "--stolen"]).succeeded().out;
-    let has_warnings = |status: &Value| status["warnings"].to_string().contains("stolen");
+    // The warning about a foreign node names a theft too. It appears if the nodes meet between their tokens.
+    let has_warnings = |status: &Value| status["warnings"].to_string().contains("a stolen node has the");
     assert!(has_warnings(&cluster.status(1)));
     at(&cluster.home(1), &["cluster", "rotate", "tls", "--key", "../spare.key"]).failed_with(&["key of the CA"]);
     for node in [1, 2] {
