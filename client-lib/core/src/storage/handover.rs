@@ -1,4 +1,4 @@
-//! What a login does with the store of an earlier device.
+//! Decides whether a login keeps or empties the store of an earlier device.
 //!
 //! The store may have the only copy of encrypted messages. So a shell logs in with a client that
 //! has no store, and changes the store only after the server has accepted the user:

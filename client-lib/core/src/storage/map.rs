@@ -1,4 +1,4 @@
-//! What a platform provides for a store, and the reads on it.
+//! The ordered map that a platform provides for a store, and the reads on it.
 //!
 //! A store is an ordered map from [`Key`]s to bytes. A platform scans it, and commits the puts and
 //! deletes of [`Change::apply`](super::store::Change::apply) as one transaction.

@@ -1,4 +1,4 @@
-//! Who has made a request. Each response comes back with the ticket of its request.
+//! The senders of requests. Each response comes back with the ticket of its request.
 
 use rove_protocol::ids::ConversationId;
 use rove_protocol::registry::Method;

@@ -21,7 +21,7 @@ use crate::error::Error;
 
 pub(super) type Condition = Box<dyn Fn(&mut Io, &Base) -> bool + Send>;
 
-/// What a load waits for.
+/// The reply or condition for which a load waits.
 pub(super) enum Wait {
     /// Nothing: the load can go on.
     Over(Reply),
@@ -43,7 +43,7 @@ pub(crate) enum Reply {
     None,
     Rows(Result<Rows, Error>),
     Page(Result<FetchedPage, ErrorCode>),
-    /// Whether the page has continued at the cursor.
+    /// True if the page has continued at the cursor.
     Appended(bool),
 }
 
