@@ -74,3 +74,20 @@ async fn a_backend_cannot_undo_what_the_operator_has_decided() {
         operate("restore");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn nobody_restores_a_user_whose_erasure_is_due() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = Server::start(dir.path());
+    let app = App::create(&server, "rides");
+    let admin = |arguments: &[&str]| tokio::task::block_in_place(|| server.admin(arguments));
+    for id in ["ada", "dov", "eli"] {
+        let user = app.must(&server, &format!("PUT users/{id}"), Value::Null).await;
+        app.must(&server, &format!("DELETE users/{id}?now=true"), Value::Null).await;
+        // The erasure itself may come first.
+        let (status, answer) = app.call(&server, &format!("POST users/{id}/restore"), Value::Null).await;
+        assert!(status == 409 || status == 404, "{status}: {answer}");
+        let (code, _, error) = admin(&["account", "restore", user["handle"].as_str().unwrap()]);
+        assert!(code != Some(0) && (error.contains("being erased") || error.contains("no account")), "{error}");
+    }
+}

@@ -349,6 +349,9 @@ async fn ban(api: &Api, account: AccountId) -> Result<StatusCode, Response> {
 
 async fn restore(extract::State(api): extract::State<Api>, Path(handle): Path<String>) -> Result<StatusCode, Response> {
     let account = find(&api, &handle).await?.id;
+    if api.is_erasure_due(read(&api, move |rows| rows.erasure(account)).await?) {
+        return Err(failure(StatusCode::CONFLICT, format!("{handle} is being erased, which cannot be undone")));
+    }
     propose(api.node(), &DirectoryCommand::RestoreAccount { account }).await
 }
 

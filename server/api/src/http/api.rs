@@ -158,6 +158,12 @@ impl Api {
         self.node().now_ms() + self.node().clock().margin_ms() + self.0.config.read().erase_after_days * DAY_MS
     }
 
+    /// Returns whether the time of a planned erasure has come. The erasure then begins within
+    /// seconds, and no route may cancel it.
+    pub fn is_erasure_due(&self, erase_at_ms: Option<u64>) -> bool {
+        erase_at_ms.is_some_and(|at_ms| at_ms <= self.node().clock().earliest_ms())
+    }
+
     pub(super) fn key_reset_needs_proof(&self) -> bool {
         self.0.config.read().key_reset_needs_proof
     }

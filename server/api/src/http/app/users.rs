@@ -325,6 +325,9 @@ pub(super) async fn restore_user(backend: Backend, UserPath { id }: UserPath) ->
         let why = "the operator has suspended or deleted this user; only `rove-server admin account restore` ends that";
         return Err(ApiError::new(ErrorCode::Forbidden, why));
     }
+    if backend.api.is_erasure_due(backend.directory(move |rows, _| rows.erasure(user)).await?) {
+        return Err(unavailable("id: the user is being erased, which cannot be undone"));
+    }
     backend.change(&id, |account| DirectoryCommand::RestoreAccount { account }).await
 }
 
