@@ -76,6 +76,7 @@ async fn a_script_writes_and_reads_threads_and_mentions() {
     let tail = bob.prints(&format!("tail alice --since yesterday --count {reply}"));
     assert!(tail.ends_with(&format!("alice (automatic) (in thread {root}): **done** @bob\n")), "{tail}");
     alice.fails("history bob --since soon", 2, "is not a date");
+    alice.fails("history bob --thread 9999", 2, "no message has this seq");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -91,9 +91,6 @@ pub async fn run(at: Option<&Path>, args: HistoryArgs) -> Result<(), Failure> {
     let is_behind = conversation.cursor()
         < args.before.map_or(Seq(u64::MAX), |seq| Seq(seq.saturating_sub(1))).min(conversation.head());
     let is_unknown = events.is_empty() && args.limit > 0 && (is_behind || failure.is_some());
-    if args.thread.is_some() && events.is_empty() && args.limit > 0 && !is_unknown {
-        note!("rove: {NO_MESSAGE}");
-    }
     let mut lost = lost_among(&conversation, &events, &args, since).into_iter().peekable();
     for event in &events {
         while let Some(item) = lost.next_if(|item| item.message_id < event.event.message_id) {
@@ -106,7 +103,13 @@ pub async fn run(at: Option<&Path>, args: HistoryArgs) -> Result<(), Failure> {
     profile::close(client).await;
     explained?;
     // Scripts would take an empty output for an empty history.
-    if is_unknown { Err(Failure::unreachable(NOT_LOADED)) } else { Ok(()) }
+    if is_unknown {
+        return Err(Failure::unreachable(NOT_LOADED));
+    }
+    if args.thread.is_some() && events.is_empty() && args.limit > 0 {
+        return Err(Failure::usage(NO_MESSAGE));
+    }
+    Ok(())
 }
 
 pub fn note_older(failure: Option<&Error>) {
