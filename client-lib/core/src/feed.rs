@@ -61,6 +61,12 @@ impl<T> Change<T> {
         }
     }
 
+    /// Returns the items that this change brings.
+    pub(crate) fn items_mut(&mut self) -> &mut [T] {
+        let (Self::Reset(items) | Self::Splice { insert: items, .. }) = self;
+        items
+    }
+
     pub fn map<U>(self, map: impl FnMut(T) -> U) -> Change<U> {
         match self {
             Self::Reset(items) => Change::Reset(items.into_iter().map(map).collect()),

@@ -100,8 +100,8 @@ impl Message for Signal {
     const TYPE: FrameType = FrameType::Signal;
 
     /// Skips an invalid signal (ROVE-15.1-1).
-    fn receive(body: Bytes) -> Result<Option<Self>, DecodeError> {
-        Ok(Self::decode_body(body).ok().and_then(|signal| signal.checked().ok()))
+    fn receive<T>(body: Bytes, variant: impl FnOnce(Self) -> T) -> Result<Option<T>, DecodeError> {
+        Ok(Self::decode_body(body).ok().and_then(|signal| signal.checked().ok()).map(variant))
     }
 }
 

@@ -150,9 +150,10 @@ pub trait Body: Wire {
 pub trait Message: Body {
     const TYPE: FrameType;
 
-    /// Decodes the body of a received frame. Returns `None` if the receiver must skip the frame.
-    fn receive(body: Bytes) -> Result<Option<Self>, DecodeError> {
-        Self::decode_body(body).map(Some)
+    /// Decodes the body of a received frame into a `variant` of its stream's enum. Returns `None` if
+    /// the receiver must skip the frame.
+    fn receive<T>(body: Bytes, variant: impl FnOnce(Self) -> T) -> Result<Option<T>, DecodeError> {
+        Self::decode_body(body).map(|message| Some(variant(message)))
     }
 
     fn put_frame(&self, out: &mut Vec<u8>) {
@@ -205,7 +206,7 @@ macro_rules! carried {
             /// Decodes a frame. Returns `None` if the receiver must skip it.
             pub fn decode(frame: RawFrame) -> Result<Option<Self>, DecodeError> {
                 $( if frame.frame_type == <$message as Message>::TYPE {
-                    return <$message as Message>::receive(frame.body).map(|message| message.map(Self::$message));
+                    return <$message as Message>::receive(frame.body, Self::$message);
                 } )*
                 not_carried(frame.frame_type).map(|()| None)
             }

@@ -152,7 +152,9 @@ impl Client {
     }
 
     pub fn summary(&self, conv: &Conversation, wall_ms: u64) -> ConversationSummary {
-        self.conversations.feeds.with_tick(view::summary(self.table(), conv, wall_ms))
+        let mut summary = view::summary(self.table(), conv, wall_ms);
+        self.conversations.feeds.add_last_tick(&mut summary);
+        summary
     }
 
     pub fn list_changes(&mut self, feed: FeedId, wall_ms: u64) -> Vec<Change<ConversationSummary>> {

@@ -260,19 +260,17 @@ impl Feeds {
         item.tick = Tick::of(item, |seq| timelines.filter_map(|(_, timeline)| timeline.tick(seq)).max());
     }
 
-    /// Like [`view::shown`], with the tick of the open timelines.
-    pub(crate) fn shown(&self, table: &Table, id: ConversationId, item: TimelineItem) -> TimelineItem {
-        let mut item = view::shown(table, id, item);
-        self.add_tick(id, &mut item);
-        item
+    /// Like [`view::prepare`], with the tick of the open timelines.
+    pub(crate) fn prepare(&self, table: &Table, id: ConversationId, item: &mut TimelineItem) {
+        view::prepare(table, id, item);
+        self.add_tick(id, item);
     }
 
     /// Gives the last message of a summary the tick that it has in the open timelines.
-    pub(crate) fn with_tick(&self, mut summary: ConversationSummary) -> ConversationSummary {
+    pub(crate) fn add_last_tick(&self, summary: &mut ConversationSummary) {
         if let Some(last) = &mut summary.last {
             self.add_tick(summary.id, last);
         }
-        summary
     }
 
     fn end_typing(&mut self, io: &mut Io, base: &mut Base) {
@@ -290,8 +288,11 @@ impl Feeds {
 
     pub(crate) fn list_changes(&mut self, base: &Base, feed: FeedId, wall_ms: u64) -> Vec<Change<ConversationSummary>> {
         let Some((_, list)) = self.lists.get_mut(&feed) else { return Vec::new() };
-        let changes = list.changes(|id| base.table.get(id).map(|conv| view::summary(&base.table, conv, wall_ms)));
-        changes.into_iter().map(|change| change.map(|summary| self.with_tick(summary))).collect()
+        let mut changes = list.changes(|id| base.table.get(id).map(|conv| view::summary(&base.table, conv, wall_ms)));
+        for summary in changes.iter_mut().flat_map(Change::items_mut) {
+            self.add_last_tick(summary);
+        }
+        changes
     }
 
     pub(crate) fn state(&self, feed: FeedId) -> FeedState {
@@ -310,7 +311,10 @@ impl Feeds {
         if timeline.update_state(floor, &|author| base.table.hides(id, author)) && changes.is_empty() {
             changes.push(Change::Splice { at: 0, remove: 0, insert: Vec::new() });
         }
-        changes.into_iter().map(|change| change.map(|item| self.shown(&base.table, id, item))).collect()
+        for item in changes.iter_mut().flat_map(Change::items_mut) {
+            self.prepare(&base.table, id, item);
+        }
+        changes
     }
 
     pub(crate) fn people_changes(&mut self, io: &Io, base: &Base, feed: FeedId) -> Vec<Change<Person>> {

@@ -74,9 +74,11 @@ impl WatchEntry {
         let pending = table.get(conversation).map(|conv| conv.outbox.pending()).unwrap_or_default();
         let source =
             Source { me: table.me().account, events: &[], references: &[], unavailable: &[], pending: &pending };
-        let queued = timeline::fold(&source).into_iter().find(|queued| queued.id == item);
-        let shown = queued.map(|queued| view::shown(table, conversation, queued));
-        self.show(table, shown);
+        let mut queued = timeline::fold(&source).into_iter().find(|queued| queued.id == item);
+        if let Some(queued) = &mut queued {
+            view::prepare(table, conversation, queued);
+        }
+        self.show(table, queued);
         self.due_ms = None;
         None
     }

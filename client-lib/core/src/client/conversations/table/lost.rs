@@ -129,7 +129,8 @@ pub(crate) fn request_authors(table: &mut Table, io: &Io) {
 
 /// Returns a lost message as the app sees it.
 pub(crate) fn shown(table: &Table, id: ConversationId, message: &LostMessage) -> TimelineItem {
-    let mut item = view::shown(table, id, message.item(table.me.account));
+    let mut item = message.item(table.me.account);
+    view::prepare(table, id, &mut item);
     if item.author_name.is_empty() && !is_generated_handle(&message.handle) {
         item.author_name.clone_from(&message.handle);
     }

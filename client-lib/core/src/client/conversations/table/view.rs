@@ -73,7 +73,10 @@ pub(crate) fn summary(table: &Table, conv: &Conversation, wall_ms: u64) -> Conve
     let row = &conv.row;
     let me = table.me.account;
     let peer = (row.peer.0 > 0).then(|| table.profiles.info(row.peer));
-    let last = conv.shown_last().map(|event| shown(table, row.id, timeline::line(event, me)));
+    let mut last = conv.shown_last().map(|event| timeline::line(event, me));
+    if let Some(item) = &mut last {
+        prepare(table, row.id, item);
+    }
     let unread_mentions = mentions::unread_mentions(table, conv);
     ConversationSummary {
         id: row.id,
@@ -115,10 +118,10 @@ fn is_blocked_invitation(table: &Table, conv: &Conversation) -> bool {
 
 /// Prepares an item for the app: adds what its events do not tell, such as names and spans, and
 /// hides what blocked accounts wrote.
-pub(crate) fn shown(table: &Table, id: ConversationId, mut item: TimelineItem) -> TimelineItem {
-    item.upload = progress(table, id, &item);
-    add_author(table, &mut item);
-    mentions::add_spans(table, id, &mut item);
+pub(crate) fn prepare(table: &Table, id: ConversationId, item: &mut TimelineItem) {
+    item.upload = progress(table, id, item);
+    add_author(table, item);
+    mentions::add_spans(table, id, item);
     item.reactions.retain(|(account, _)| !table.hides(id, *account));
     let replacement = match item.content {
         // An open timeline still has the texts that were erased in the store.
@@ -132,9 +135,8 @@ pub(crate) fn shown(table: &Table, id: ConversationId, mut item: TimelineItem) -
         item.clear(content);
         item.refers_to = Seq(0);
     }
-    item.protection = protection(table, id, &item);
-    item.tick = Tick::of(&item, |_| None);
-    item
+    item.protection = protection(table, id, item);
+    item.tick = Tick::of(item, |_| None);
 }
 
 fn protection(table: &Table, id: ConversationId, item: &TimelineItem) -> Protection {
@@ -180,12 +182,13 @@ pub(crate) fn unsent(table: &Table) -> Unsent {
     unsent
 }
 
-pub(crate) fn found(table: &Table, wanted: &Wanted, found: Found, now_ms: u64) -> Option<Found> {
-    let item = shown(table, found.conversation, found.item);
+pub(crate) fn found(table: &Table, wanted: &Wanted, mut found: Found, now_ms: u64) -> Option<Found> {
+    prepare(table, found.conversation, &mut found.item);
+    let item = &found.item;
     let is_unwanted = table.get(found.conversation).is_some_and(|conv| conv.row.standing.is_unwanted());
     let has_expired = item.expires_ms.is_some_and(|at_ms| at_ms <= now_ms);
     let is_shown = item.text().is_some() && !has_expired && (!is_unwanted || wanted.conversation.is_some());
-    is_shown.then_some(Found { item, ..found })
+    is_shown.then_some(found)
 }
 
 /// Returns an error if the user must accept or unblock before a post.

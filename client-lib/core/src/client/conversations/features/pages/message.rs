@@ -47,6 +47,8 @@ impl LoadedMessage {
         references.retain(|event| !timeline::has_expired(event, now_ms));
         let me = table.me().account;
         let source = Source { me, events: &[event], references: &references, unavailable: &[], pending: &[] };
-        timeline::fold(&source).pop().map(|item| load.feeds.shown(table, id, item))
+        let mut item = timeline::fold(&source).pop()?;
+        load.feeds.prepare(table, id, &mut item);
+        Some(item)
     }
 }

@@ -55,8 +55,11 @@ pub(crate) fn read_timeline(loader: &mut Loader, call: CallId, id: ConversationI
         let me = table.me().account;
         let source =
             Source { me, events: &events, references: &references, unavailable: &unavailable, pending: &pending };
-        let items = timeline::fold(&source).into_iter().filter(|item| item.thread.is_none());
-        let items: Vec<_> = items.map(|item| load.feeds.shown(table, id, item)).collect();
+        let mut items = timeline::fold(&source);
+        items.retain(|item| item.thread.is_none());
+        for item in &mut items {
+            load.feeds.prepare(table, id, item);
+        }
         // An app must know whether data comes from a bot.
         for item in items.iter().filter(|item| item.data.is_some()) {
             table.profiles_mut().request_name(&load.io, item.author);
