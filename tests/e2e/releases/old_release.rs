@@ -79,7 +79,8 @@ async fn an_upgrade_keeps_equal_hashes_and_an_old_client_all_texts() {
         "",
         |node| node.program(&old("rove-server")),
         |home| {
-            edit(home, |text| text.replace("consent = \"open\"\n", ""));
+            // The last release does not know `spare_pin`, which today's `init` writes.
+            edit(home, |text| text.replace("consent = \"open\"\n", "").replace("\nspare_pin = ", "\n# spare_pin = "));
         },
     );
     let bob = Rove { program: old("rove"), profile: dir.path().join("bob") };
