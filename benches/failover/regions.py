@@ -34,9 +34,9 @@ class Place:
 
 
 def floor(round_trips: RoundTrips, node: int, leader: int, sync: float) -> float:
-    """Returns the time to the leader and back, the round trip to its nearest follower, and one sync."""
+    """Returns one sync and one round trip: to the leader, or from the leader to its nearest follower."""
     nearest = min(round_trip for link, round_trip in round_trips.items() if leader in link)
-    return (0.0 if node == leader else round_trips[frozenset((node, leader))]) + nearest + sync
+    return (nearest if node == leader else round_trips[frozenset((node, leader))]) + sync
 
 
 def sync_time(file: Path) -> float:

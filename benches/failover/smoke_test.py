@@ -39,7 +39,7 @@ class SmokeTest(unittest.TestCase):
         for place in places:
             nearest = min(time for link, time in round_trips.items() if place["leader"] in link)
             to_leader = round_trips.get(tuple(sorted((place["node"], place["leader"]))), 0)
-            self.assertGreater(place["floor"], nearest + to_leader)
+            self.assertGreater(place["floor"], max(nearest, to_leader))
             self.assertGreater(min(place["times"]), max(nearest, to_leader))
 
 

@@ -15,6 +15,7 @@ use rove_core::raft::{ConfState, HardState, LogEntry, Persist, Recovered, Trunca
 use rove_protocol::ids::PartitionId;
 
 use crate::bugs::Bug;
+use crate::journal::Record;
 use crate::rng::Rng;
 
 /// The shortest time between two writes of the watermark file. It does not cover data that was
@@ -87,6 +88,10 @@ pub struct LogDisk {
     watermark_at_us: u64,
     /// The partition and index of a damaged entry.
     rotten: Option<(PartitionId, u64)>,
+    /// The replica number of the node that uses the disk.
+    pub replica: u64,
+    /// The syncs that the journal does not have yet.
+    pub records: Vec<Record>,
     bug: Option<Bug>,
 }
 
@@ -179,7 +184,17 @@ impl LogDisk {
 
     fn keep(&mut self, write: Write) {
         match write {
-            Write::Persist(partition, persist) => self.synced.entry(partition).or_default().persist(persist),
+            Write::Persist(partition, persist) => {
+                let kept = self.synced.entry(partition).or_default();
+                self.records.push(Record::LogSynced {
+                    replica: self.replica,
+                    partition,
+                    entries: persist.entries.iter().map(|entry| (entry.index, entry.term)).collect(),
+                    voters: kept.conf_state.0.voters.clone(),
+                    voters_since: kept.conf_state.1,
+                });
+                kept.persist(persist);
+            }
             Write::Truncate(partition, truncation) => self.synced.entry(partition).or_default().truncate(truncation),
         }
     }

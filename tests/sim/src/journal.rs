@@ -350,6 +350,23 @@ pub enum Record {
         /// The hash of the state after this entry.
         state: u64,
     },
+    /// The first node has applied an entry. Its group has these voters.
+    FirstApplied {
+        partition: PartitionId,
+        index: u64,
+        term: u64,
+        voters: Vec<u64>,
+    },
+    /// The disk of a replica has synced a write.
+    LogSynced {
+        replica: u64,
+        partition: PartitionId,
+        /// The index and the term of each entry.
+        entries: Vec<(u64, u64)>,
+        /// The voters on the disk before the write, and the index of their change.
+        voters: Vec<u64>,
+        voters_since: u64,
+    },
     /// A replica has replaced its state with that of a snapshot.
     Installed {
         node: NodeId,

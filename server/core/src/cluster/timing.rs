@@ -36,6 +36,9 @@ const BATCH_EVERY: Duration = Duration::from_millis(5);
 /// The most such batches: about half of the messages that a follower may leave unacknowledged.
 const MOST_EXTRA_BATCHES: u64 = 30;
 
+/// The shortest round trip to a distant voter: more than between the zones of one region.
+const DISTANT: Duration = Duration::from_millis(5);
+
 /// The delays that a node has measured.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Delays {
@@ -59,6 +62,8 @@ pub struct Timing {
     pub write_ticks: u32,
     /// Batches that a leader may have in flight, beyond those of a LAN.
     pub extra_batches: u64,
+    /// Whether a voter is so far away that it gains from an early commit.
+    pub is_distant: bool,
 }
 
 impl Timing {
@@ -91,6 +96,7 @@ impl Delays {
             extra_ticks: ticks(self.extra(farthest)),
             write_ticks: ticks(writes),
             extra_batches: extra_batches.min(MOST_EXTRA_BATCHES),
+            is_distant: farthest >= DISTANT,
         }
     }
 

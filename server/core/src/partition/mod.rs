@@ -277,6 +277,7 @@ impl Partition {
         self.timing = delays.timing(self.node, &voters, tick);
         self.replica.set_extra_ticks(self.timing.extra_ticks);
         self.replica.set_write_ticks(self.timing.write_ticks);
+        self.replica.set_distant(self.timing.is_distant);
     }
 
     /// Reports that all writes up to `ticket` are done. See [`Replica::persisted`].

@@ -38,9 +38,9 @@ impl PeerMessage {
         !self.0.entries.is_empty()
     }
 
-    /// Returns whether this is a heartbeat that no read waits for.
+    /// Returns whether this is a heartbeat that no read and no early commit waits for.
     pub(crate) fn is_heartbeat(&self) -> bool {
-        self.0.get_msg_type() == MessageType::MsgHeartbeat && self.0.context.is_empty()
+        self.0.get_msg_type() == MessageType::MsgHeartbeat && self.0.context.is_empty() && self.0.log_term == 0
     }
 
     /// Returns whether this is a heartbeat response that no read waits for.

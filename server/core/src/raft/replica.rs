@@ -13,6 +13,7 @@ use super::message::PeerMessage;
 use super::outputs::{Committed, Outputs, Persist, ReplicaRole, ReplicaStatus};
 
 mod absent;
+mod early_commit;
 mod leadership;
 pub(super) mod members;
 mod paused;
@@ -22,6 +23,7 @@ mod snapshots;
 mod thin;
 mod timer;
 
+use early_commit::EarlyCommit;
 use members::Members;
 use paused::Paused;
 use timer::ElectionTimer;
@@ -105,6 +107,8 @@ pub struct Replica {
     elections: u64,
     ticks: u64,
     timer: ElectionTimer,
+    is_distant: bool,
+    early_commit: EarlyCommit,
     /// The tick at which each member of the group was last heard.
     heard: BTreeMap<GroupMember, u64>,
 }
@@ -173,6 +177,8 @@ impl Replica {
             elections: 0,
             ticks: 0,
             timer: ElectionTimer::default(),
+            is_distant: false,
+            early_commit: EarlyCommit::default(),
             heard: BTreeMap::new(),
         };
         changes.iter().try_for_each(|change| replica.apply_members(change))?;
@@ -251,7 +257,10 @@ impl Replica {
             MessageType::MsgHeartbeat if current && message.commit > last => {
                 return Err(ReplicaError::LogLost { last, needed: message.commit }.into());
             }
-            MessageType::MsgHeartbeat if current => self.hear_need(&mut message),
+            MessageType::MsgHeartbeat if current => {
+                self.hear_need(&mut message);
+                self.hear_sync(&mut message);
+            }
             // Raft would look for a match below the commit index. No correct leader causes that.
             MessageType::MsgAppend if current && self.contradicts(&message) => {
                 return Err(ReplicaError::Contradicted { index: message.index }.into());
@@ -268,7 +277,11 @@ impl Replica {
         }
         // An election begins when the pre-vote is won. A handover has no pre-vote.
         let asked = self.raw.raft.state == StateRole::PreCandidate;
+        let is_read = message.get_msg_type() == MessageType::MsgReadIndex;
         let stepped = self.raw.step(message);
+        if is_read {
+            self.cover_announced();
+        }
         self.elections += u64::from(asked && self.raw.raft.state == StateRole::Candidate);
         match stepped {
             Ok(()) | Err(raft::Error::ProposalDropped) => Ok(()),
@@ -290,6 +303,7 @@ impl Replica {
     /// # Errors
     /// Returns the reason if the replica must be quarantined.
     pub fn outputs(&mut self) -> Result<Option<Outputs>, ReplicaError> {
+        self.commit_early();
         let mut outputs = Outputs {
             messages: std::mem::take(&mut self.sendable),
             committed: self.replay(),
@@ -306,6 +320,8 @@ impl Replica {
             outputs.snapshots_wanted = wanted;
         }
         outputs.fetch = self.next_fetch();
+        outputs.messages.append(&mut self.announce_sync());
+        self.hold_reads(&mut outputs);
         for PeerMessage(message) in &mut outputs.messages {
             self.ask_for_copy(message);
             self.announce_need(message);

@@ -24,6 +24,7 @@ mod i8_same_state;
 mod i9_refused_never_appears;
 mod last_messages;
 mod logs;
+mod on_a_majority;
 mod pages;
 mod results;
 mod same_rows;
@@ -70,6 +71,7 @@ pub fn all() -> Vec<Box<dyn Invariant>> {
         Box::new(i15_time::Time::default()),
         Box::new(i16_lists::Lists),
         Box::new(i17_progress::Progress::default()),
+        Box::new(on_a_majority::OnAMajority::default()),
         Box::new(commands_once::CommandsOnce::default()),
         Box::new(results::Results::default()),
         Box::new(pages::Pages::default()),

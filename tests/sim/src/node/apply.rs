@@ -45,7 +45,7 @@ impl Running {
             machine.apply(&self.store, entry.index, &data, &mut effects)?;
             ends.push(effects.len());
             term = entry.term;
-            applied(self.id, partition, &entry, machine.state_hash(), context)?;
+            applied(self.id, &self.core, partition, &entry, machine.state_hash(), context)?;
         }
         let index = machine.applied();
         let state_hash = machine.state_hash();
@@ -179,6 +179,7 @@ pub(crate) fn effect_digests(effects: &[Effect]) -> Vec<u64> {
 /// Records that an entry was applied. If no node has applied it before, records its commands too.
 pub(super) fn applied(
     node: NodeId,
+    core: &rove_core::node::Node,
     partition: PartitionId,
     entry: &Committed,
     state: u64,
@@ -191,6 +192,8 @@ pub(super) fn applied(
     let anywhere = context.applied_anywhere.entry(partition).or_default();
     if index > *anywhere {
         *anywhere = index;
+        let voters = core.groups().filter(|(of, _)| *of == partition).flat_map(|(_, group)| group.voters).collect();
+        context.record(Record::FirstApplied { partition, index, term, voters });
         context.actions.push(Action::Committed(partition, entry.data.clone()));
         for origin in commands(&entry.data)?.iter().map(|envelope| envelope.origin) {
             context.record(Record::Command { partition, node: origin.node, ticket: origin.ticket });

@@ -14,6 +14,7 @@ use crate::journal::Record;
 impl Node {
     /// Carries out actions until the core has none left.
     pub(super) fn carry_out(&mut self, context: &mut Context<'_>) -> Served {
+        context.actions.extend(self.data.log.records.drain(..).map(Action::Record));
         while let Some(running) = &mut self.running {
             let Some(action) = running.core.poll_action() else { break };
             match action {

@@ -50,7 +50,7 @@ impl Running {
         for entry in entries {
             let result = machine.apply(&mut self.directory, entry.index, &entry.data, &mut effects);
             result?;
-            super::apply::applied(self.id, DIRECTORY, &entry, machine.state_hash(), context)?;
+            super::apply::applied(self.id, &self.core, DIRECTORY, &entry, machine.state_hash(), context)?;
             term = entry.term;
         }
         let mut applied =

@@ -236,6 +236,7 @@ impl Node {
         let formation = self.process.as_ref().map(|process| &process.formation);
         let rebuild = formation.and_then(Formation::rebuild).ok_or("the node belongs to no cluster")?;
         let map = formation.and_then(Formation::map).cloned().map(Arc::new).ok_or("there is no member map")?;
+        self.data.log.replica = rove_core::raft::member_of(self.id, rebuild);
         let mut logs = self.data.log.recover(context.now_us)?;
         let store = self.data.flushed.clone();
         let mut machines = BTreeMap::new();

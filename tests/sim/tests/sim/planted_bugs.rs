@@ -94,6 +94,11 @@ is_found! {
 }
 
 #[test]
+fn an_acknowledgement_before_the_sync_is_found_without_a_crash() {
+    assert_found(Bug::AckBeforeSync, "acknowledged entries are on a majority", Faults::NONE, 1);
+}
+
+#[test]
 fn a_failure_shrinks_to_fewer_faults_and_the_same_invariant() {
     let options = Options { bug: Some(Bug::OrderSwapped), ..Options::new(1) };
     let failed = run(options);

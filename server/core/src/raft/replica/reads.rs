@@ -23,13 +23,18 @@ impl Replica {
     /// `context`. No replica of the group may have used that context before, not even before a
     /// restart: the answer to the earlier request would be too old.
     pub fn read_index(&mut self, context: u64) {
-        if self.raw.raft.pending_read_count() >= MAX_PENDING {
+        if !self.has_room_for_read() {
             return;
         }
         let mut bytes = Vec::with_capacity(READ_CONTEXT);
         bytes.extend(self.config.id.to_be_bytes());
         bytes.extend(context.to_be_bytes());
         self.raw.read_index(bytes);
+        self.cover_announced();
+    }
+
+    fn has_room_for_read(&self) -> bool {
+        self.raw.raft.pending_read_count() + self.early_commit.waiting_reads() < MAX_PENDING
     }
 
     /// Returns whether Raft may handle a peer's request. [`check`] has already checked its context.
@@ -39,7 +44,7 @@ impl Replica {
         }
         // A follower would forward the request in the name of the first sender, and the next
         // replica would reject it.
-        Ok(self.leads() && self.raw.raft.pending_read_count() < MAX_PENDING)
+        Ok(self.leads() && self.has_room_for_read())
     }
 
     /// Returns Raft's answers to the requests of this replica: context and index.

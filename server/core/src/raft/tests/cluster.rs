@@ -237,6 +237,11 @@ impl Cluster {
         }
     }
 
+    /// Drops the messages in one direction.
+    pub(super) fn cut(&mut self, from: GroupMember, to: GroupMember) {
+        self.cut.insert((from, to));
+    }
+
     pub(super) fn heal(&mut self) {
         self.cut.clear();
         self.loss_percent = 0;

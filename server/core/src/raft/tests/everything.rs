@@ -78,6 +78,7 @@ fn run(seed: u64, counts: &mut Counts) -> Vec<Applied> {
         disturb(&mut cluster, counts);
         for id in FIVE {
             if cluster.members[&id].replica.is_some() {
+                cluster.replica(id).set_distant(seed.is_multiple_of(2));
                 let _ = cluster.propose(id, &format!("{round}/{id}"));
             }
         }

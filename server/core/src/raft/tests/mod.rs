@@ -2,6 +2,7 @@
 
 mod absent;
 mod cluster;
+mod early_commit;
 mod everything;
 mod follow;
 mod leadership;
