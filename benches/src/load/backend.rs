@@ -53,9 +53,15 @@ impl Backend {
         Ok(other)
     }
 
-    /// Sends a piece or the end of the streamed message of a conversation.
-    pub async fn stream(&self, number: usize, piece: &Value) -> Result<(), LoadError> {
-        self.call(number, Method::POST, &format!("conversations/ride-{number}/streams/answer"), piece).await.map(drop)
+    /// Sends a piece or the end of a streamed message of a conversation, and returns the answer.
+    pub async fn stream(&self, number: usize, message: u32, piece: &Value) -> Result<Value, LoadError> {
+        self.call(number, Method::POST, &format!("conversations/ride-{number}/streams/answer-{message}"), piece).await
+    }
+
+    /// Posts a text to a conversation, and returns the answer.
+    pub async fn post(&self, number: usize, text: &str) -> Result<Value, LoadError> {
+        self.call(number, Method::POST, &format!("conversations/ride-{number}/messages"), &json!({ "text": text }))
+            .await
     }
 
     pub async fn put_user(&self, user: usize) -> Result<(), LoadError> {

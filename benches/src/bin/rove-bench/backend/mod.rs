@@ -2,6 +2,7 @@
 
 mod conversations;
 mod hooks;
+mod requests;
 mod streams;
 mod table;
 mod writers;
@@ -11,6 +12,7 @@ use rove_benches::load::LoadError;
 use rove_benches::load::error::io;
 use rove_benches::load::receiver::Receiver;
 
+use self::requests::Sent;
 use crate::run::{Setup, Times};
 
 #[derive(Debug, Clone, clap::Args)]
@@ -20,14 +22,19 @@ use crate::run::{Setup, Times};
   rove-bench --nodes 3 backend --only conversations --conversations 100000")]
 pub(crate) struct Args {
     /// The parts to run
-    #[arg(long, value_enum, value_delimiter = ',', default_value = "table,webhooks,conversations,streams")]
+    #[arg(
+        long,
+        value_enum,
+        value_delimiter = ',',
+        default_value = "table,webhooks,conversations,streams,posts,pieces"
+    )]
     only: Vec<Part>,
 
     /// Conversations that the back end owns before the last measurement
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u32).range(1..=100_000_000))]
     conversations: u32,
 
-    /// Sessions that post, each with its own user and its own conversation
+    /// Sessions that post, or requests in progress; each has its own conversation
     #[arg(long, default_value_t = 32, value_parser = clap::value_parser!(u16).range(1..=1_000))]
     sessions: u16,
 
@@ -57,6 +64,10 @@ enum Part {
     Conversations,
     /// The bytes that a streamed message costs its reader, and pieces per second with many
     Streams,
+    /// Posts over HTTP per second, and their CPU time
+    Posts,
+    /// The same for pieces, with one in each request
+    Pieces,
 }
 
 pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError> {
@@ -69,6 +80,8 @@ pub(crate) async fn run(setup: &Setup, args: &Args) -> Result<Report, LoadError>
             Part::Webhooks => hooks::webhooks(service, &receiver, args, report).await,
             Part::Conversations => conversations::measure(service, args.conversations as usize, report).await,
             Part::Streams => streams::measure(service, args, report).await,
+            Part::Posts => requests::measure(service, args, Sent::Posts, report).await,
+            Part::Pieces => requests::measure(service, args, Sent::Pieces, report).await,
         });
         report = Box::pin(measured).await?;
     }

@@ -19,8 +19,8 @@ use tokio::time::{Instant, sleep_until};
 use super::Args;
 use crate::run;
 
-const PIECE: &str = "ten bytes ";
-const PIECES: u32 = 200;
+pub(super) const PIECE: &str = "ten bytes ";
+pub(super) const PIECES: u32 = 200;
 const EVERY: Duration = Duration::from_millis(50);
 /// Streams that share a connection of the backend: fewer than its limit of requests.
 const PER_CONNECTION: usize = 25;
@@ -107,7 +107,7 @@ async fn stream(
             let now = Instant::now();
             let next = (sent..PIECES).find(|index| start + EVERY * *index > now).unwrap_or(PIECES);
             let text = PIECE.repeat((next - sent) as usize);
-            backend.stream(number, &json!({ "offset": sent as usize * PIECE.len(), "text": text })).await?;
+            backend.stream(number, 0, &json!({ "offset": sent as usize * PIECE.len(), "text": text })).await?;
             sent = next;
             requests += 1;
         }
@@ -131,7 +131,7 @@ async fn stream(
         Ok(delays)
     };
     let (requests, delays) = try_join(writing, reading).await?;
-    backend.stream(number, &json!({ "done": true })).await?;
+    backend.stream(number, 0, &json!({ "done": true })).await?;
     while !matches!(
         reader.stream.next(ConversationDown::decode, "the conversation").await?,
         ConversationDown::Event(event) if event.body.len() == PIECES as usize * PIECE.len()
