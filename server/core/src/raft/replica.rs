@@ -269,6 +269,7 @@ impl Replica {
             MessageType::MsgTimeoutNow if !self.may_lead() => return Ok(()),
             MessageType::MsgHeartbeatResponse if current => self.note_request(&mut message),
             MessageType::MsgReadIndex if !self.admits_read(&message)? => return Ok(()),
+            MessageType::MsgReadIndex if self.answers_read(&mut message) => return Ok(()),
             MessageType::MsgAppendResponse if current && !message.reject && message.index > last => {
                 return Err(MessageError::Acknowledges { index: message.index, last }.into());
             }
@@ -326,6 +327,7 @@ impl Replica {
             self.ask_for_copy(message);
             self.announce_need(message);
             self.announce_thin(message);
+            self.announce_term(message);
         }
         Ok((outputs != Outputs::default()).then_some(outputs))
     }

@@ -35,6 +35,10 @@ impl EarlyCommit {
         self.responses.len() + self.reads.len()
     }
 
+    pub(super) fn announced_in(&self, term: u64) -> u64 {
+        if self.term == term { self.announced } else { 0 }
+    }
+
     /// Forgets the state of an earlier term. Its reads count as lost, and are repeated.
     fn in_term(&mut self, term: u64) -> &mut Self {
         if self.term != term {
@@ -100,7 +104,7 @@ impl Replica {
 
     /// Lets the read that Raft has just queued wait for all announced entries.
     pub(super) fn cover_announced(&mut self) {
-        let announced = self.early_commit.in_term(self.raw.raft.term).announced;
+        let announced = self.early_commit.announced_in(self.raw.raft.term);
         let reads = &mut self.raw.raft.read_only;
         if let Some(read) = reads.read_index_queue.back().and_then(|last| reads.pending_read_index.get_mut(last)) {
             read.index = read.index.max(announced);

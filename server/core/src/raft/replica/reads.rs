@@ -1,12 +1,15 @@
 //! Linearizable reads, with Raft's `ReadIndex` in its safe form: the leader asks a majority whether
 //! it still leads, and does not rely on clocks.
+//!
+//! A follower's request names its term in `log_term`, which Raft does not use there. That says the
+//! same as a response to the leader's question. If the two are a majority, the leader answers at once.
 
 use raft::eraftpb::{Message, MessageType};
 
 use super::Replica;
 use crate::raft::config::GroupMember;
 use crate::raft::error::{MessageError, StepError};
-use crate::raft::message::{READ_CONTEXT, read_context};
+use crate::raft::message::{PeerMessage, READ_CONTEXT, read_context};
 
 /// The most unanswered read requests of a leader, its own and those of its followers. Each replica
 /// has only a few, because a node combines waiting reads into one request. But a leader that cannot
@@ -45,6 +48,30 @@ impl Replica {
         // A follower would forward the request in the name of the first sender, and the next
         // replica would reject it.
         Ok(self.leads() && self.has_room_for_read())
+    }
+
+    pub(super) fn announce_term(&self, message: &mut Message) {
+        if message.get_msg_type() == MessageType::MsgReadIndex {
+            message.log_term = self.raw.raft.term;
+        }
+    }
+
+    /// Answers a request whose sender confirms this leader for a majority. Returns false if Raft
+    /// must ask the others.
+    pub(super) fn answers_read(&mut self, request: &mut Message) -> bool {
+        let raft = &self.raw.raft;
+        let is_confirmed = std::mem::take(&mut request.log_term) == raft.term
+            && raft.prs().has_quorum(&[raft.id, request.from].into_iter().collect());
+        if !is_confirmed || !self.leads_with_authority() {
+            return false;
+        }
+        let index = raft.raft_log.committed.max(self.early_commit.announced_in(raft.term));
+        let entries = request.take_entries();
+        let mut response =
+            Message { from: raft.id, to: request.from, term: raft.term, index, entries, ..Message::default() };
+        response.set_msg_type(MessageType::MsgReadIndexResp);
+        self.sendable.push(PeerMessage(response));
+        true
     }
 
     /// Returns Raft's answers to the requests of this replica: context and index.

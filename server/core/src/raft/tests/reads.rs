@@ -25,6 +25,35 @@ fn a_read_on_any_replica_gets_an_index_that_covers_acknowledged_writes() {
 }
 
 #[test]
+fn a_voter_of_three_gets_its_index_in_one_round_trip_and_one_of_five_does_not() {
+    for (size, is_answered) in [(3, true), (5, false)] {
+        let mut cluster = Cluster::new(size);
+        let leader = cluster.elect(&ALL);
+        cluster.post("a", leader);
+        let follower = leader % size + 1;
+        cluster.replica(follower).read_index(7);
+        cluster.deliveries = Some(2);
+        cluster.settle();
+        assert_eq!(cluster.read(follower, 7).is_some(), is_answered, "{size} voters");
+    }
+}
+
+#[test]
+fn a_request_from_another_term_confirms_no_leader() {
+    let mut cluster = Cluster::new(3);
+    assert_eq!(cluster.elect(&ALL), 1);
+    cluster.isolate(1);
+    let term = cluster.replica(1).status().term;
+    for (named, answers) in [(0, 0), (term + 1, 0), (term, 1)] {
+        let mut request = about_a_read(MessageType::MsgReadIndex, 0, &context(2));
+        request.0.log_term = named;
+        cluster.replica(1).step(request).unwrap();
+        let sent = cluster.replica(1).outputs().unwrap().unwrap_or_default().messages;
+        assert_eq!(sent.iter().filter(|sent| sent.0.get_msg_type() == MessageType::MsgReadIndexResp).count(), answers);
+    }
+}
+
+#[test]
 fn a_read_is_dropped_until_the_leader_has_committed_its_first_entry() {
     let mut cluster = Cluster::new(3);
     cluster.replica(1).read_index(1);
@@ -108,6 +137,7 @@ fn no_read_is_stale_across_leader_changes_and_reordered_messages() {
                 _ => {}
             }
             for id in ALL {
+                cluster.replica(id).set_distant(seed.is_multiple_of(2));
                 let _ = cluster.propose(id, &format!("{round}/{id}"));
             }
             // An entry is acknowledged when any replica has applied it.
