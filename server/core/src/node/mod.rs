@@ -22,6 +22,7 @@
 //!    what is on disk.
 
 mod action;
+mod budget;
 mod coalescer;
 mod collect;
 mod event;
@@ -41,6 +42,7 @@ use rove_protocol::ids::{NodeId, PartitionId};
 use slog::Logger;
 
 pub use action::{Action, ApplyRound, LogRound, Verdict};
+pub use budget::RoundBudget;
 pub use event::{Applied, Event, Now};
 pub use gates::{GATE_TICKETS, GATES_AT_ONCE};
 pub use rounds::ROUNDS;

@@ -14,7 +14,7 @@ use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use rove_core::command::Envelope;
-use rove_core::node::{Action, ApplyRound, DIRECTORY_WRITER, Event, LogRound, Now, ROUNDS};
+use rove_core::node::{Action, ApplyRound, DIRECTORY_WRITER, Event, LogRound, Now, ROUNDS, RoundBudget};
 use rove_core::partition::forwarding::Leadership;
 use rove_core::raft::{Membership, ReplicaRole, node_of};
 use rove_core::thin::Holding;
@@ -77,6 +77,9 @@ pub(super) struct Driver {
     pub(super) waiting: Waiting,
     /// By the number of the partition.
     pub(super) queue_limits: Vec<QueueLimit>,
+    pub(super) budget: RoundBudget,
+    /// The time until which new commands stay in their channel.
+    pub(super) gathers_until: Option<Instant>,
     /// Set when the node has stopped, has failed or was killed. No action follows.
     pub(super) end: Option<Result<(), FatalError>>,
     pub(super) started: Instant,
@@ -121,15 +124,19 @@ impl Driver {
     pub(super) fn take_commands(&mut self) -> bool {
         let mut now = None;
         let queued = self.proposals.len();
-        for taken in 0..MAX_TAKEN {
-            let Ok(proposal) = self.proposals.try_recv() else { return true };
+        let mut taken = 0;
+        while taken < MAX_TAKEN
+            && let Ok(proposal) = self.proposals.try_recv()
+        {
             // A later command may have made the node date by its clock.
             if taken >= queued {
                 now = None;
             }
             self.handle_at(proposal, &mut now);
+            taken += 1;
         }
-        false
+        self.gathers_until = self.budget.take(taken).map(|wait| Instant::now() + wait);
+        taken < MAX_TAKEN
     }
 
     /// Carries out all actions of the core.
@@ -176,6 +183,7 @@ impl Driver {
         for (limit, admission) in self.queue_limits.iter_mut().zip(&self.shared.admissions) {
             admission.set_max_commands(limit.tick(self.started.elapsed(), admission.queued()));
         }
+        self.budget.tick(self.started.elapsed());
         self.shared.stats.replica_ticks.inc();
         self.show_status();
     }

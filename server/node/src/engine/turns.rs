@@ -9,6 +9,7 @@
 //! | a report | the writer that reports |
 //! | a command, on a node without peers | the log writer, which must write it |
 //! | a command, in a cluster | the replica thread, which must send it |
+//! | the commands that a [busy node](rove_core::node::RoundBudget) has gathered | the replica thread |
 //! | a tick, a peer's message, and all others | the replica thread |
 //!
 //! Only the replica thread waits for the lock. A writer that finds it taken leaves its report to
@@ -18,13 +19,14 @@ use std::future::poll_fn;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering, fence};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use futures::future::OptionFuture;
 use rove_core::node::Event;
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{Receiver, Sender};
 use tokio::task::yield_now;
-use tokio::time::{MissedTickBehavior, interval};
+use tokio::time::{MissedTickBehavior, interval, sleep_until};
 
 use super::driver::{Driver, Input, MAX_TAKEN};
 use super::error::FatalError;
@@ -43,7 +45,7 @@ pub(super) struct Turns {
     reports: Sender<Event>,
     /// True if a writer has asked for a turn that has not begun.
     wanted: AtomicBool,
-    /// True if the queue has new commands. Only the first one wakes a thread.
+    /// True if the queue has new commands, or gathers them. Only the first one wakes a thread.
     commands: AtomicBool,
     /// True if no Raft group has a second replica, as of the last tick.
     alone: AtomicBool,
@@ -112,8 +114,18 @@ impl Turns {
     fn turn(&self, driver: &mut Driver) {
         self.wanted.swap(false, Ordering::AcqRel);
         driver.take_reports();
-        if self.commands.swap(false, Ordering::AcqRel) && !driver.take_commands() {
-            self.command_queued();
+        let gathered_until = driver.gathers_until;
+        if gathered_until.is_none_or(|until| until <= Instant::now()) && self.commands.swap(false, Ordering::AcqRel) {
+            let are_all_taken = driver.take_commands();
+            if driver.gathers_until.is_some() {
+                self.commands.store(true, Ordering::Release);
+                if gathered_until.is_none() {
+                    // That thread has the timer.
+                    self.replica_thread.notify_one();
+                }
+            } else if !are_all_taken {
+                self.command_queued();
+            }
         }
         driver.act();
         if driver.end.is_some() {
@@ -134,13 +146,15 @@ pub(super) struct Inputs {
 pub(super) struct ReplicaTask {
     turns: Arc<Turns>,
     inputs: Inputs,
+    /// [`Driver::gathers_until`], as of this thread's last turn.
+    gathers_until: Option<Instant>,
 }
 
 impl ReplicaTask {
     pub(super) fn new(turns: Arc<Turns>, driver: Driver, inputs: Inputs) -> Self {
         turns.alone.store(driver.shared.members.is_alone(), Ordering::Relaxed);
         *turns.driver.lock().unwrap_or_else(PoisonError::into_inner) = Some(driver);
-        Self { turns, inputs }
+        Self { turns, inputs, gathers_until: None }
     }
 
     /// Runs until the node has stopped and all accepted commands are done, or until it is killed.
@@ -155,8 +169,10 @@ impl ReplicaTask {
                 return end;
             }
             self.turns.take_wanted();
+            let gathered = OptionFuture::from(self.gathers_until.map(|until| sleep_until(until.into())));
             input = after_other_tasks(async {
                 tokio::select! {
+                    Some(()) = gathered => None,
                     Some(event) = self.inputs.peers.recv() => Some(Input::Peer(event)),
                     Some(event) = self.inputs.snapshots.recv() => Some(Input::Snapshot(Box::new(event))),
                     Some(read) = self.inputs.reads.recv() => Some(Input::Read(read)),
@@ -181,6 +197,7 @@ impl ReplicaTask {
         let reads = (0..MAX_TAKEN).map_while(|_| self.inputs.reads.try_recv().ok()).map(Input::Read);
         driver.handle(first.into_iter().chain(peers).chain(reads));
         self.turns.turn(driver);
+        self.gathers_until = driver.gathers_until;
         driver.end.as_mut().map(|end| std::mem::replace(end, Ok(())))
     }
 }
