@@ -293,7 +293,8 @@ pub enum ConversationCommand {
     /// A request of the backend that `actor` names.
     App { actor: Actor, change: app::AppChange },
     /// Like `CreateDirect`, `CreateGroup` or `Import`, also within other commands. If the command
-    /// creates or imports a conversation, this conversation belongs to the backend.
+    /// creates or imports a conversation, this conversation belongs to the backend. Around a `Post`,
+    /// it fails with [`ErrorCode::NotFound`] if the conversation is deleted.
     OfBackend { backend: AccountId, command: Box<Self> },
     /// Erases texts that earlier apply versions have left. The outcome is
     /// [`ConversationOutcome::Done`], also if another step has come first.

@@ -1,6 +1,8 @@
 //! Opens the sockets on which a node listens. `[::]` stands for all addresses of the machine: those
 //! of both IP versions, or those of IPv4 if the kernel has no IPv6.
 
+mod shared;
+
 use std::io;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, UdpSocket};
 
@@ -8,11 +10,20 @@ use nix::libc::EAFNOSUPPORT;
 use rove_quic::config::UDP_BUFFER;
 use socket2::{Domain, Socket, Type};
 
+pub use shared::{share_udp, socket_of};
+
 /// Limit of TCP connections that are not accepted yet.
 const BACKLOG: i32 = 1_024;
 
 pub fn bind_udp(address: SocketAddr) -> io::Result<UdpSocket> {
+    open_udp(address, false)
+}
+
+fn open_udp(address: SocketAddr, shares_port: bool) -> io::Result<UdpSocket> {
     let (socket, address) = open(address, |domain| Socket::new(domain, Type::DGRAM, None))?;
+    if shares_port {
+        socket.set_reuse_port(true)?;
+    }
     // With smaller buffers, bursts are slower but nothing fails.
     let _ = socket.set_recv_buffer_size(UDP_BUFFER);
     let _ = socket.set_send_buffer_size(UDP_BUFFER);

@@ -15,7 +15,7 @@ use rove_server_api::admin;
 use rove_server_api::edge::{Hub, HubConfig, Refusals};
 use rove_server_node::engine::layout::replica_threads;
 use rove_server_node::engine::{
-    EffectSink, Node, NodeConfig, NodeRunner, Opened, ReplicaRuntime, Sinks, StartError, inbox,
+    DedicatedRuntime, EffectSink, Node, NodeConfig, NodeRunner, Opened, Sinks, StartError, inbox,
 };
 use rove_server_node::interconnect::{self, Interconnect, InterconnectConfig, InterconnectRunner};
 use rove_server_node::storage::formation::FormationFile;
@@ -61,7 +61,7 @@ pub(super) struct JoinedCluster {
     /// Must be stopped after the node.
     pub(super) runner: InterconnectRunner,
     /// The runtime on which the transport and the replicas run.
-    pub(super) replicas: ReplicaRuntime,
+    pub(super) replicas: DedicatedRuntime,
 }
 
 /// Opens the data directory and starts the node. The first start of a cluster waits here until all
@@ -197,7 +197,7 @@ async fn join_cluster(
         program: config.release.version,
         versions: config.release.speaks,
     };
-    let replicas = ReplicaRuntime::start(replica_threads(config.cores()))?;
+    let replicas = DedicatedRuntime::start("replicas", replica_threads(config.cores()))?;
     let (transport, runner) = {
         let _on = replicas.handle().enter();
         Interconnect::start(cluster_config, members.clone())?

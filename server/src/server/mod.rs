@@ -445,7 +445,7 @@ impl Running {
         let router = http::router(api.clone());
         let edge_config = edge_config(config, &api, nodes.clone(), sessions, push.clone(), media.clone())?;
         let h3 = http::h3_server(router.clone());
-        let edge = Edge::start(edge_config, hub.clone(), node.clone(), quic, udp, h3, shutdown.clone())
+        let edge = Edge::start(edge_config, hub.clone(), node.clone(), &quic, udp, h3, shutdown.clone())
             .map_err(system("the UDP socket cannot be used"))?;
         https.api.fill(proxies(config).before(router, hub.stats().clone()).layer(axum::Extension(edge.entrance())));
         let expiry = Expiry::new(node.clone(), served.clone(), transport.clone());

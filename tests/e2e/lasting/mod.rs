@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, clippy::large_futures, reason = "a test fails if something that it needs is missing")]
 
+mod backends;
 mod disks;
 mod distance;
 mod links;

@@ -106,6 +106,27 @@ async fn the_session_goes_on_when_a_nat_forgets_its_mapping() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn sessions_move_also_among_the_endpoints_of_many_cores() {
+    let dir = tempfile::tempdir().unwrap();
+    let server = tokio::task::block_in_place(|| Server::start_with(dir.path(), "cores = 8\n"));
+    let nat = server.udp_relay(AddressMapping::PerClient);
+    let alice = alice_at(server.address_through(&nat)).await;
+    let bob = sign_up(&server, "bob").await;
+    let mut talk = Talk::start(&alice, &bob).await;
+    // If the address chose among the seven endpoints, six of seven moves would end the session.
+    for _ in 0..4 {
+        nat.forget();
+        talk.say_five().await;
+        talk.check().await;
+    }
+    assert_eq!(alice.stats().reconnects, 0, "{:#?}", alice.trace());
+    if let Ok(threads) = std::fs::read_dir(format!("/proc/{}/task", server.pid())) {
+        let names = threads.filter_map(|thread| std::fs::read_to_string(thread.ok()?.path().join("comm")).ok());
+        assert!(names.filter(|name| name.trim() == "rove-sessions").count() >= 7);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_probe_finds_the_end_of_a_tunnel() {
     let dir = tempfile::tempdir().unwrap();
     let server = tokio::task::block_in_place(|| Server::start(dir.path()));

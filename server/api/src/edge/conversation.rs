@@ -36,7 +36,6 @@ use super::files;
 use super::frames::{Duplex, Incoming, Outgoing};
 use super::hub::OpenLive;
 use super::session::Session;
-use super::stall;
 use super::stats::Via;
 use super::view::{self, View};
 
@@ -146,7 +145,7 @@ impl<'a> Stream<'a> {
                 && let Some(written) = shell.outgoing.write_some().now_or_never()
             {
                 written?;
-                stall::written(shell.session);
+                shell.session.written();
                 continue;
             }
             if shell.outgoing.is_empty() && machine.is_done() {
@@ -161,7 +160,7 @@ impl<'a> Stream<'a> {
                 frame = incoming.next(), if machine.wants_frames() => machine.receive(frame?, shell)?,
                 written = shell.outgoing.write_some(), if !shell.outgoing.is_empty() => {
                     written?;
-                    stall::written(shell.session);
+                    shell.session.written();
                 }
                 outcome = next_outcome(machine), if may_answer => {
                     shell.answer(machine, &outcome);

@@ -143,6 +143,7 @@ impl Datagrams {
             || before != self.activity
             || (ack.inbox_version, ack.presence_version) != (heartbeat.inbox_version, heartbeat.presence_version);
         if has_news || !is_quiet {
+            subscriber.send_typing();
             self.session.connection.send_datagram(ack.to_frame().into());
         }
         if self.updates.seen(heartbeat.presence_version) {

@@ -11,7 +11,7 @@ use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use std::sync::Arc;
 
-use quinn_proto::HashedConnectionIdGenerator;
+use quinn_proto::{ConnectionIdGenerator, HashedConnectionIdGenerator};
 
 use super::server_id::Routable;
 
@@ -72,16 +72,21 @@ impl EndpointSecret {
         Self { server_id, ..self }
     }
 
+    /// Returns keys that end with this process.
+    pub(super) fn random() -> Self {
+        Self { cid_key: rand::random(), reset_key: rand::random(), server_id: None }
+    }
+
     pub(super) fn endpoint_config(&self) -> quinn::EndpointConfig {
-        let key = ring::hmac::Key::new(ring::hmac::HMAC_SHA256, &self.reset_key);
-        let mut config = quinn::EndpointConfig::new(Arc::new(key));
-        let cid_key = u64::from_be_bytes(self.cid_key);
-        let tagged = move || HashedConnectionIdGenerator::from_key(cid_key);
+        quinn::EndpointConfig::new(Arc::new(ring::hmac::Key::new(ring::hmac::HMAC_SHA256, &self.reset_key)))
+    }
+
+    pub(super) fn connection_ids(&self) -> Box<dyn ConnectionIdGenerator> {
+        let tagged = HashedConnectionIdGenerator::from_key(u64::from_be_bytes(self.cid_key));
         match self.server_id {
-            Some(id) => config.cid_generator(move || Box::new(Routable::new(id, tagged()))),
-            None => config.cid_generator(move || Box::new(tagged())),
-        };
-        config
+            Some(id) => Box::new(Routable::new(id, tagged)),
+            None => Box::new(tagged),
+        }
     }
 }
 

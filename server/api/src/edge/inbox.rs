@@ -17,7 +17,7 @@ use rove_server_node::engine::CallError;
 use super::frames::{Duplex, Outgoing};
 use super::requests::control;
 use super::session::Session;
-use super::{stall, view};
+use super::view;
 
 /// Limit of entries that are read together with those of other sessions. More wait for their
 /// account's turn, so that the first entries of one device do not delay the news of all others.
@@ -95,7 +95,7 @@ impl Stream {
                 if outgoing.flush().await.is_err() {
                     return Ok(());
                 }
-                stall::written(&self.session);
+                self.session.written();
             }
             match step {
                 Step::Search(search) => Box::pin(self.search(search)).await?,

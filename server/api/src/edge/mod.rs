@@ -31,6 +31,7 @@ mod conversation;
 mod datagrams;
 mod default_groups;
 mod early;
+mod endpoints;
 mod entitlement;
 mod entry;
 mod fellows;
@@ -264,7 +265,7 @@ impl Shared {
 }
 
 pub struct Edge {
-    endpoint: quinn::Endpoint,
+    endpoints: Vec<endpoints::Served>,
     tasks: TaskTracker,
     shared: Arc<Shared>,
 }
@@ -282,17 +283,13 @@ impl Edge {
         config: EdgeConfig,
         hub: Arc<Hub>,
         node: Node,
-        server_config: quinn::ServerConfig,
+        server_config: &quinn::ServerConfig,
         socket: std::net::UdpSocket,
         http: ServeHttp,
         shutdown: CancellationToken,
     ) -> std::io::Result<Self> {
-        let endpoint = quinn::Endpoint::new(
-            config.secret.as_ref().map_or_else(quinn::EndpointConfig::default, EndpointSecret::endpoint_config),
-            Some(server_config),
-            socket,
-            Arc::new(quinn::TokioRuntime),
-        )?;
+        let secret = config.secret.clone().unwrap_or_else(EndpointSecret::random);
+        let endpoints = endpoints::start(socket, &secret, server_config)?;
         if let Some(sessions) = &config.sessions {
             hub.stats().count_tls_sessions(sessions.clone());
         }
@@ -323,12 +320,17 @@ impl Edge {
             shutdown,
         });
         let tasks = TaskTracker::new();
-        tasks.spawn(accept(endpoint.clone(), shared.clone()));
+        let drained = CancellationToken::new();
+        for served in &endpoints {
+            let accepting = drained.clone().run_until_cancelled_owned(accept(served.endpoint.clone(), shared.clone()));
+            tasks.spawn_on(accepting, &served.runtime);
+        }
+        tasks.spawn(drain_at_shutdown(shared.clone(), drained));
         tasks.spawn(leases(shared.clone()));
         tasks.spawn(send_to_peers(shared.clone()));
         tasks.spawn(usage::watch(shared.clone()));
         tasks.spawn(stall::watch(shared.clone()));
-        Ok(Self { endpoint, tasks, shared })
+        Ok(Self { endpoints, tasks, shared })
     }
 
     pub fn limits(&self) -> EdgeLimits {
@@ -341,7 +343,7 @@ impl Edge {
     }
 
     pub fn local_addr(&self) -> std::io::Result<SocketAddr> {
-        self.endpoint.local_addr()
+        self.endpoints[0].endpoint.local_addr()
     }
 
     pub fn stats(&self) -> &Arc<EdgeStats> {
@@ -354,8 +356,11 @@ impl Edge {
         self.shared.shutdown.cancelled().await;
         self.tasks.close();
         self.tasks.wait().await;
-        self.endpoint.close(quinn::VarInt::from_u32(ErrorCode::GoingAway.0), b"the node has left");
-        let _ = tokio::time::timeout(LINGER, self.endpoint.wait_idle()).await;
+        let closing = self.endpoints.iter().map(|served| {
+            served.endpoint.close(quinn::VarInt::from_u32(ErrorCode::GoingAway.0), b"the node has left");
+            served.endpoint.wait_idle()
+        });
+        let _ = tokio::time::timeout(LINGER, futures::future::join_all(closing)).await;
     }
 }
 
@@ -382,42 +387,28 @@ impl HubState for Node {
     }
 }
 
-/// Accepts connections until shutdown. Then refuses new ones until the existing ones have ended.
 async fn accept(endpoint: quinn::Endpoint, shared: Arc<Shared>) {
-    let connections = &shared.connections;
-    loop {
-        tokio::select! {
-            incoming = endpoint.accept() => match incoming {
-                Some(incoming) => admit(incoming, &shared),
-                None => break,
-            },
-            () = shared.shutdown.cancelled() => break,
-        }
+    while let Some(incoming) = endpoint.accept().await {
+        admit(incoming, &shared);
     }
+}
+
+/// Asks the sessions to leave at the shutdown. Cancels `drained` when the connections have ended.
+async fn drain_at_shutdown(shared: Arc<Shared>, drained: CancellationToken) {
+    shared.shutdown.cancelled().await;
     let sessions = usize::try_from(shared.stats().sessions.get()).unwrap_or(usize::MAX);
     let drain = *shared.drain.lock();
     shared.leaving.ask_to_stop(drain, sessions);
-    // A refused client tries another node at once. Without this loop it would get no answer.
-    let refusing = async {
-        while let Some(incoming) = endpoint.accept().await {
-            incoming.refuse();
-        }
-    };
-    connections.close();
-    let ended = async {
-        tokio::select! {
-            () = connections.wait() => {}
-            () = refusing => connections.wait().await,
-        }
-    };
+    shared.connections.close();
     // A client on a slow link may take much longer for its `Hello`.
-    let _ = tokio::time::timeout(drain.max(HTTP_DRAIN) + LINGER, ended).await;
+    let _ = tokio::time::timeout(drain.max(HTTP_DRAIN) + LINGER, shared.connections.wait()).await;
+    drained.cancel();
 }
 
 /// Accepts a connection, asks the client to prove its address first, or refuses.
 fn admit(incoming: quinn::Incoming, shared: &Arc<Shared>) {
     // The client tries another node at once.
-    if shared.node.is_restoring() {
+    if shared.shutdown.is_cancelled() || shared.node.is_restoring() {
         return incoming.refuse();
     }
     let stats = shared.stats();
@@ -525,6 +516,7 @@ async fn send_to_peers(shared: Arc<Shared>) {
     tokio::select! {
         () = telling => {}
         () = shared.hub.tend_streamed() => {}
+        () = shared.hub.send_due_typing() => {}
         () = shared.shutdown.cancelled() => {}
     }
 }

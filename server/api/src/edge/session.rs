@@ -48,7 +48,7 @@ use super::frames::{Duplex, Incoming, Outgoing};
 use super::hub::{Link, Subscriber};
 use super::inflow::{Inflow, may_be_slow};
 use super::requests::{control, dispatch};
-use super::stall::Writes;
+use super::stall::{self, Writes};
 use super::stats::StreamKind;
 use super::{Shared, conversation, default_groups, fetch, inbox};
 
@@ -109,6 +109,12 @@ impl Session {
             address,
         };
         self.node.stats().load.count(cause);
+    }
+
+    /// Notes that a stream has written something, so that a packet will leave.
+    pub(super) fn written(self: &Arc<Self>) {
+        self.subscriber.send_typing();
+        stall::written(self);
     }
 
     pub(super) fn account(&self) -> AccountId {

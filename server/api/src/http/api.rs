@@ -89,6 +89,7 @@ pub(super) struct Inner {
     pub(super) push: Option<Arc<Push>>,
     pub(super) requests: Arc<Places>,
     pub(super) web: Web,
+    pub(super) app_keys: super::app::KnownKeys,
 }
 
 impl Api {
@@ -115,6 +116,7 @@ impl Api {
             metrics: Metrics::new(nodes.clone(), hub.stats().clone(), media.clone(), push.clone()),
             files: FileService::new(media, refusals),
             requests: Places::new(REQUESTS),
+            app_keys: super::app::KnownKeys::default(),
             node: nodes.node().clone(),
             config: RwLock::new(config),
             audit: Audit::new(nodes.node().clone()),

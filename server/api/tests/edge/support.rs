@@ -120,7 +120,7 @@ impl World {
         // Most tests need no requests between strangers.
         let edge_config = EdgeConfig { consents: Consents::Open, ..edge_config };
         let edge =
-            Edge::start(edge_config, hub.clone(), node.clone(), server, socket, router, shutdown.clone()).unwrap();
+            Edge::start(edge_config, hub.clone(), node.clone(), &server, socket, router, shutdown.clone()).unwrap();
         let address = edge.local_addr().unwrap();
         let endpoint = quinn::Endpoint::client("127.0.0.1:0".parse().unwrap()).unwrap();
         let world =

@@ -30,6 +30,7 @@ mod handle;
 pub mod identities;
 pub mod invitations;
 mod keys;
+pub mod lease;
 mod machine;
 mod memory;
 pub mod names;

@@ -20,6 +20,7 @@ use tokio::sync::{Notify, watch};
 use super::clock::Clock;
 use super::config::NodeConfig;
 use super::crash_points::CrashPoints;
+use super::dedicated_runtime::DedicatedRuntime;
 use super::error::{CallError, FatalError, StartError};
 use super::handover::HandoverRequest;
 use super::linearizable::ReadRequest;
@@ -30,7 +31,6 @@ use super::proposals::admission::Admission;
 use super::proposals::retention::Retention;
 use super::proposals::tickets::TicketTable;
 use super::read_pool::{ReadPool, Reader};
-use super::replica_runtime::ReplicaRuntime;
 use super::sinks::Sinks;
 use super::start::Opened;
 use super::stats::{NodeStats, PartitionStats};
@@ -84,6 +84,7 @@ pub(super) struct Shared {
     pub(super) open: watch::Sender<bool>,
     /// See [`Node::revocations`].
     pub(super) revocations: AtomicU64,
+    pub(super) lease: super::lease::SharedLease,
     /// See [`Event::DiskSpare`].
     pub(super) disk_spare: AtomicU64,
     /// The size of each partition's history, from partition 1 on. See [`Node::disk`].
@@ -160,7 +161,7 @@ impl Node {
         let (_, mail) = inbox();
         // The store id does not matter, since there are no peers.
         let alone = MemberMap::founded(&[(config.node_id, StoreId([0; 16]))].into(), config.partitions);
-        let runtime = ReplicaRuntime::start(1)?;
+        let runtime = DedicatedRuntime::start("replicas", 1)?;
         let (node, mut runner) =
             Opened::open(config)?.alone()?.start(&alone, sinks, Arc::new(NoPeers), mail, runtime.handle())?;
         runner.runtime = Some(runtime);
@@ -390,7 +391,7 @@ pub struct NodeRunner {
     pub(super) node: Node,
     pub(super) supervisor: Supervisor,
     /// The runtime of a node without a cluster.
-    pub(super) runtime: Option<ReplicaRuntime>,
+    pub(super) runtime: Option<DedicatedRuntime>,
 }
 
 impl NodeRunner {

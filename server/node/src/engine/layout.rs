@@ -30,7 +30,7 @@ pub fn session_threads(cores: usize) -> usize {
     cores.saturating_sub(1).max(1)
 }
 
-/// Returns the number of threads of a cluster node's [`ReplicaRuntime`](super::ReplicaRuntime).
+/// Returns the number of threads of a cluster node's [`DedicatedRuntime`](super::DedicatedRuntime).
 pub fn replica_threads(cores: usize) -> usize {
     cores.div_ceil(CORES_PER_REPLICA_THREAD)
 }

@@ -32,7 +32,11 @@ impl Node {
     /// # Errors
     /// As [`Node::catch_up`].
     pub async fn catch_up_directory(&self) -> Result<(), CallError> {
-        self.catch_up(DIRECTORY).await
+        let lease = &self.0.shared.lease;
+        let began = lease.now();
+        self.catch_up(DIRECTORY).await?;
+        lease.renew(began);
+        Ok(())
     }
 
     /// Waits until the state of `partition` on this node has everything that any node acknowledged

@@ -29,7 +29,7 @@
 //! - **Every channel is bounded.** The core has a fixed number of rounds in progress, so the driver
 //!   never blocks, and it always reads the writers' reports.
 //! - **Batches form by themselves.** Work that arrives while a stage is busy becomes its next
-//!   batch.
+//!   batch. A busy node also lets its commands gather for some milliseconds.
 //! - **The channels on the path of a post are tokio's**, also between threads. Their receivers
 //!   sleep at once. Those of crossbeam first call `sched_yield`, two or three times for each post.
 //! - **A thread that fails or panics stops the node.** [`NodeRunner::failed`] resolves and the
@@ -38,6 +38,7 @@
 mod clock;
 mod config;
 mod crash_points;
+mod dedicated_runtime;
 mod driver;
 mod error;
 mod files;
@@ -45,6 +46,7 @@ mod handle;
 mod handover;
 mod history;
 pub mod layout;
+mod lease;
 mod linearizable;
 mod listeners;
 mod members;
@@ -53,7 +55,6 @@ mod policy;
 mod proposals;
 mod raft_logger;
 mod read_pool;
-mod replica_runtime;
 mod sinks;
 mod snapshots;
 mod start;
@@ -68,12 +69,12 @@ mod workers;
 
 pub use clock::Clock;
 pub use config::{DEFAULT_PARTITIONS, EraseWithin, KEPT_FOR_PEERS, KEPT_LOG_MIB, MAX_PARTITIONS, NodeConfig};
+pub use dedicated_runtime::DedicatedRuntime;
 pub use error::{CallError, FatalError, ProposeError, StartError};
 pub use handle::{Node, NodeRunner};
 pub use handover::MoveError;
 pub use peers::{NoPeers, PeerInbox, PeerMail, Peers, inbox};
 pub use proposals::LogCommand;
-pub use replica_runtime::ReplicaRuntime;
 pub use sinks::{DirectorySink, EffectSink, NoSink, Sinks};
 pub use start::Opened;
 pub use stats::{NodeStats, PartitionStats, Role};

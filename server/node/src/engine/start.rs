@@ -155,7 +155,7 @@ impl Opened {
     /// until a group adds them.
     ///
     /// `mail` contains the messages of `peers`. The transport best runs on the same `runtime`,
-    /// which must be that of a [`ReplicaRuntime`](super::ReplicaRuntime) and outlive the node.
+    /// which must be that of a [`DedicatedRuntime`](super::DedicatedRuntime) and outlive the node.
     ///
     /// # Errors
     /// [`StartError::Quarantined`] if a replica must not vote with what was found on disk.
@@ -324,6 +324,8 @@ fn run(
         fetcher,
         waiting: Waiting::default(),
         queue_limits: vec![QueueLimit::new(config.queue_commands); usize::from(config.partitions) + 1],
+        budget: rove_core::node::RoundBudget::default(),
+        gathers_until: None,
         end: None,
         started,
     };
@@ -405,6 +407,7 @@ fn shared(
         policy: super::policy::SharedPolicy::default(),
         open: watch::Sender::new(true),
         revocations: AtomicU64::new(0),
+        lease: super::lease::SharedLease::new(),
         disk_spare: AtomicU64::new(u64::MAX),
         history_bytes: Mutex::default(),
         retention: Retention::default(),

@@ -32,6 +32,7 @@ mod presence;
 mod registry;
 mod streamed;
 mod subscriber;
+mod typing;
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -105,6 +106,7 @@ pub struct Hub {
     deliveries: Mutex<Deliveries>,
     unrecorded: connected::Unrecorded,
     streamed: SharedStreamed,
+    typing: typing::TypingQueue,
     peers: OnceLock<Arc<dyn PresencePeers>>,
     /// Notified when there are presence changes for the other nodes.
     presence_news: Notify,
@@ -138,6 +140,7 @@ impl Hub {
             deliveries: Mutex::default(),
             unrecorded: connected::Unrecorded::default(),
             streamed: SharedStreamed::new(started_ms),
+            typing: typing::TypingQueue::default(),
             peers: OnceLock::new(),
             presence_news: Notify::new(),
             state: OnceLock::new(),

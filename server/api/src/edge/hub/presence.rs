@@ -110,7 +110,7 @@ impl Hub {
         let author = typing.account;
         let sees = |account: &AccountId| *account != author && self.shows_activity(author, *account);
         let others: Vec<AccountId> = members.keys().copied().filter(sees).collect();
-        self.datagram_to(&others.iter().copied().collect(), author, &typing.to_frame().into());
+        self.typing_to(&others, typing);
         let Some(peers) = self.peers.get() else { return };
         let elsewhere = self.presence.lock().nodes_of(&others);
         let Typing { conversation, account, typing } = *typing;
@@ -140,8 +140,14 @@ impl Hub {
     /// Handles typing from another node.
     fn typing_here(&self, message: &TypingNotice) {
         let TypingNotice { conversation, account, typing, ref members } = *message;
-        let members: BTreeSet<AccountId> = members.iter().copied().collect();
-        self.datagram_to(&members, account, &Typing { conversation, account, typing }.to_frame().into());
+        self.typing_to(members, &Typing { conversation, account, typing });
+    }
+
+    /// Queues typing for the sessions of these members, without those of its author.
+    fn typing_to(&self, members: &[AccountId], typing: &Typing) {
+        let registry = self.registry.read();
+        let others = members.iter().filter(|account| **account != typing.account);
+        self.queue_typing(typing, others.flat_map(|account| registry.of(*account)));
     }
 
     /// Sends a datagram to the sessions of these members, without those of one account.

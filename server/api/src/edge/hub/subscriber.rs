@@ -12,6 +12,7 @@ use rove_protocol::registry::ErrorCode;
 use tokio::sync::Notify;
 
 use super::doubts::Doubts;
+use super::typing::WaitingNotices;
 use crate::edge::requests::profiles::ChangedProfiles;
 
 pub trait Link: Send + Sync {
@@ -34,6 +35,7 @@ pub struct Subscriber {
     /// Locked during a check, so that an older result never replaces a newer one.
     pub(crate) watched: tokio::sync::Mutex<BTreeSet<AccountId>>,
     pub(crate) profiles: ChangedProfiles,
+    pub(super) typing: WaitingNotices,
     /// `None` without an inbox stream.
     dirty: Mutex<Option<Dirty>>,
     open: Mutex<BTreeMap<ConversationId, (Held, usize)>>,
@@ -51,6 +53,7 @@ impl Subscriber {
             watch_again: Doubts::default(),
             watched: tokio::sync::Mutex::default(),
             profiles: ChangedProfiles::default(),
+            typing: WaitingNotices::default(),
             dirty: Mutex::default(),
             open: Mutex::default(),
         }

@@ -110,7 +110,7 @@ pub(super) async fn list_events(
             };
         if !loaded.is_empty() {
             // The key may have been revoked meanwhile. This also catches up with the directory.
-            Backend::of(&backend.api, &head).await?;
+            Backend::caught_up(&backend.api, &head).await?;
             let rendered = loaded.json(&node, backend.account(), PAGE_BYTES, EventForm::Whole).await?;
             cursor.pass(&listed[..rendered.passed]);
             break rendered.events;

@@ -1,6 +1,7 @@
 //! Checks the key of a request, records the request, and provides its backend to the handler.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use axum::extract::{FromRequestParts, Request, State};
@@ -18,8 +19,8 @@ use rove_server_node::metrics::causes::Cause;
 use rove_server_services::audit::{AuditKind, Trace};
 use rove_server_services::secrets::{KEY_PREFIX, digest_of};
 
+use super::keys::KeyOwner;
 use crate::http::api::{Api, Peer};
-use crate::http::auth::accounts;
 use crate::http::error::ApiError;
 use crate::http::extract::{active, bearer};
 use crate::http::files::plain;
@@ -53,6 +54,10 @@ pub(super) struct Backend {
     handle: String,
     /// `None` if the audit log leaves the request out.
     trace: Option<Arc<Trace>>,
+    /// Whether the node has caught up with the directory since the request has arrived.
+    has_caught_up: Arc<AtomicBool>,
+    /// Whether reads may be stale. See [`Backend::guessing`].
+    pub(super) guesses: bool,
 }
 
 pub(super) async fn guard(
@@ -112,36 +117,55 @@ pub(super) async fn guard(
     response
 }
 
+fn refused(why: &str) -> ApiError {
+    ApiError::new(ErrorCode::Unauthenticated, format!("{why}; `rove-server admin bot key create` makes one"))
+}
+
 fn key_of(head: &Parts) -> Option<Digest> {
     digest_of(bearer(&head.headers)?.strip_prefix(KEY_PREFIX)?)
 }
 
 impl Backend {
-    /// The node catches up with the directory first. So a revoked key works on no node, and the
-    /// handler sees all users that other nodes have acknowledged.
-    pub(super) async fn of(api: &Api, head: &Parts) -> Result<Self, ApiError> {
-        let refused = |why: &str| {
-            ApiError::new(ErrorCode::Unauthenticated, format!("{why}; `rove-server admin bot key create` makes one"))
-        };
+    /// Checks the key of a request. Only a linearizable read refuses a key
+    /// (decision "Stale replicas never deny").
+    async fn of(api: &Api, head: &Parts) -> Result<Self, ApiError> {
+        if let Some(digest) = key_of(head)
+            && let Some(owner) = KeyOwner::leased(api, digest).await?
+            && let Ok(backend) = Self::with_key(api, &owner)
+        {
+            return Ok(backend);
+        }
+        Self::caught_up(api, head).await
+    }
+
+    /// Catches up with the directory, and then checks the key.
+    pub(super) async fn caught_up(api: &Api, head: &Parts) -> Result<Self, ApiError> {
         let digest = key_of(head).ok_or_else(|| refused("send a key as `Authorization: Bearer rove_key_…`"))?;
         api.node().catch_up_directory().await?;
-        let found = accounts::read(api, move |directory| {
-            let Some(key) = directory.app_key(&digest)? else { return Ok(None) };
-            let bot = directory.account(key.backend)?.zip(directory.devices_of(key.backend)?.pop());
-            Ok(bot.map(|(account, device)| (key, account, device.id)))
-        });
-        let (key, bot, device) = found.await?.ok_or_else(|| refused("the key is unknown or revoked"))?;
-        if key.has_expired(api.node().now_ms()) {
+        let owner = KeyOwner::read(api, digest).await?.ok_or_else(|| refused("the key is unknown or revoked"))?;
+        Ok(Self { has_caught_up: Arc::new(true.into()), ..Self::with_key(api, &owner)? })
+    }
+
+    fn with_key(api: &Api, owner: &KeyOwner) -> Result<Self, ApiError> {
+        if owner.key.has_expired(api.node().now_ms()) {
             return Err(refused("the key has expired"));
         }
-        active(bot.state)?;
+        active(owner.state)?;
         Ok(Self {
             api: api.clone(),
-            actor: Actor { account: key.backend, device },
-            key,
-            handle: bot.handle,
+            actor: Actor { account: owner.key.backend, device: owner.device },
+            key: owner.key.clone(),
+            handle: owner.handle.clone(),
             trace: None,
+            has_caught_up: Arc::default(),
+            guesses: false,
         })
+    }
+
+    /// Returns a backend that reads this node's replicas without catching up. It suits a command
+    /// whose apply checks everything again. Its refusals may be wrong.
+    pub(super) fn guessing(&self) -> Self {
+        Self { guesses: true, ..self.clone() }
     }
 
     pub(super) fn account(&self) -> AccountId {
@@ -176,11 +200,22 @@ impl Backend {
         Err(ApiError::new(ErrorCode::Forbidden, message))
     }
 
-    /// Reads the directory. `work` also gets the account of the backend.
+    /// Catches up with the directory now.
+    pub(super) async fn catch_up_directory(&self) -> Result<(), ApiError> {
+        self.api.node().catch_up_directory().await?;
+        self.has_caught_up.store(true, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Reads the directory, with all that any node has acknowledged before the request. `work` also
+    /// gets the account of the backend.
     pub(super) async fn directory<T: Send + 'static>(
         &self,
         work: impl FnOnce(&dyn DirectoryRead, AccountId) -> Result<T, DirectoryError> + Send + 'static,
     ) -> Result<T, ApiError> {
+        if !self.guesses && !self.has_caught_up.load(Ordering::Relaxed) {
+            self.catch_up_directory().await?;
+        }
         let account = self.account();
         let found = self.node().read_directory(move |directory| work(directory, account)).await?;
         found.map_err(|error| ApiError::internal(&error))

@@ -5,6 +5,7 @@
 
 use axum::Json;
 use http::StatusCode;
+use rove_core::apply_version::WITH_SAFE_DEFAULTS;
 use rove_core::command::app::AppChange;
 use rove_core::command::{Actor, ConversationCommand, FileCheck, PostedOutcome};
 use rove_core::conversation::read;
@@ -35,7 +36,7 @@ pub(super) struct SeqPath {
 }
 
 /// A message to post.
-#[derive(Deserialize, ToSchema)]
+#[derive(Clone, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(super) struct SendMessage {
     /// At most 16 KiB, and not only white space. The caption of `files` may be empty.
@@ -180,6 +181,9 @@ pub(super) async fn append(
     if let Some(check) = files {
         command = ConversationCommand::WithFiles { check, command: Box::new(command) };
     }
+    if backend.guesses {
+        command = ConversationCommand::OfBackend { backend: backend.account(), command: Box::new(command) };
+    }
     let command = command.allowed();
     let is_user = account != backend.account();
     let began = backend.api.post_arrived(account, conversation);
@@ -213,26 +217,47 @@ pub(super) async fn send_message(
     IdempotencyKey(idempotency): IdempotencyKey,
     Object(request): Object<SendMessage>,
 ) -> Result<(StatusCode, Json<MessageSent>), ApiError> {
-    let SendMessage { text, files, data_type, data, user, reply_to, thread, mentions, format } = request;
-    let author = author(&backend, user).await?;
-    let place @ Place { partition, id, .. } = backend.place(&key).await?;
-    check_targets(&backend, &place, reply_to, thread).await?;
-    let files = Attached::parse(&backend, id, &files)?;
-    let message = NewMessage { text, reply_to, thread, mentions, format, data_type, data };
     let unique = idempotency.map_or_else(|| rand::random::<[u8; 16]>().to_vec(), String::into_bytes);
-    let writer = writer_of(&backend, author, "app post", &unique);
+    // The log checks the conversation and the author, but neither uploads nor mentioned users.
+    let may_guess = request.files.is_empty()
+        && request.mentions.is_empty()
+        && backend.api.node().apply_version() >= WITH_SAFE_DEFAULTS;
+    if may_guess {
+        match send(&backend.guessing(), &key, &unique, request.clone()).await {
+            Err(error) if may_be_stale(error.code()) => {}
+            sent => return Ok((StatusCode::CREATED, Json(sent?))),
+        }
+    }
+    Ok((StatusCode::CREATED, Json(send(&backend, &key, &unique, request).await?)))
+}
+
+/// Returns whether a lagging replica can cause this error.
+fn may_be_stale(code: ErrorCode) -> bool {
+    use ErrorCode as Code;
+    matches!(code, Code::NotFound | Code::Forbidden | Code::InvalidArgument | Code::Revoked | Code::PostNoReused)
+}
+
+async fn send(backend: &Backend, key: &str, unique: &[u8], request: SendMessage) -> Result<MessageSent, ApiError> {
+    let SendMessage { text, files, data_type, data, user, reply_to, thread, mentions, format } = request;
+    let author = author(backend, user).await?;
+    let place @ Place { partition, id, .. } = backend.place(key).await?;
+    check_targets(backend, &place, reply_to, thread).await?;
+    let files = Attached::parse(backend, id, &files)?;
+    let message = NewMessage { text, reply_to, thread, mentions, format, data_type, data };
+    let writer = writer_of(backend, author, "app post", unique);
     let first = || backend.state(move |state| read::app::only_post(state, (partition, id), writer));
     let posted = async {
-        let post = post_of(&backend, message, &files).await?;
-        let check = files.hold(&backend, &place).await?;
+        let post = post_of(backend, message, &files).await?;
+        let check = files.hold(backend, &place).await?;
         // The uploads of a repeat have ended with its first post.
         if check.is_some_and(|check| !check.stored) && first().await?.is_none() {
             return Err(Attached::missing());
         }
-        append(&backend, id, (author, writer), &post, check).await
+        append(backend, id, (author, writer), &post, check).await
     };
     let sent = match posted.await {
         Ok(posted) => posted.into(),
+        Err(error) if backend.guesses => return Err(error),
         // The log cannot answer a repeat if the author was suspended since, a mentioned user was
         // erased, or the bot has got a new device.
         Err(error) => {
@@ -243,8 +268,8 @@ pub(super) async fn send_message(
             MessageSent::from(&first().await?.filter(has_changed).ok_or(error)?)
         }
     };
-    files.end_uploads(&backend, id).await;
-    Ok((StatusCode::CREATED, Json(sent)))
+    files.end_uploads(backend, id).await;
+    Ok(sent)
 }
 
 /// Replaces the text of a message. Its files stay, and so do the data and the mentions unless the

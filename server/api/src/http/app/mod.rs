@@ -11,6 +11,7 @@ mod guard;
 mod history;
 mod import;
 mod input;
+mod keys;
 mod members;
 mod messages;
 mod place;
@@ -27,6 +28,7 @@ use utoipa::openapi::path::Operation;
 use utoipa::openapi::{Content, Ref, ResponseBuilder};
 
 use self::guard::{Backend, Load};
+pub(super) use self::keys::KnownKeys;
 use super::api::Api;
 use crate::routing::{delete, get, patch, post, put};
 

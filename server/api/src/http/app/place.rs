@@ -3,6 +3,7 @@
 use rove_core::command::app::{AppChange, conversation_of};
 use rove_core::command::{ConversationCommand, ConversationOutcome};
 use rove_core::conversation::{ConversationRow, ReadError, read};
+use rove_core::store::StateRead;
 use rove_protocol::ids::{AccountId, ConversationId, PartitionId};
 use rove_protocol::limits;
 use rove_protocol::registry::ErrorCode;
@@ -38,6 +39,19 @@ pub(super) struct Place {
     pub(super) row: ConversationRow,
 }
 
+impl Place {
+    /// Reads the conversation that has taken the place of `first`, the first one with its key.
+    fn read(
+        state: &impl StateRead,
+        partition: PartitionId,
+        first: ConversationId,
+        backend: AccountId,
+    ) -> Result<Option<Self>, ReadError> {
+        let id = read::app::current(state, partition, first)?;
+        Ok(read::app::owned(state, (partition, id), backend)?.map(|row| Self { partition, id, row }))
+    }
+}
+
 pub(super) fn parse_id(field: &str, text: &str) -> Result<ConversationId, ApiError> {
     text.parse().map_err(|_| ApiError::invalid(format!("{field}: the id of a conversation has 32 hexadecimal digits")))
 }
@@ -64,7 +78,9 @@ impl Backend {
     pub(super) async fn place(&self, key: &str) -> Result<Place, ApiError> {
         check_id("key", key)?;
         let node = self.api.node();
-        node.catch_up(node.partition_of(conversation_of(self.account(), key))).await?;
+        if !self.guesses {
+            node.catch_up(node.partition_of(conversation_of(self.account(), key))).await?;
+        }
         self.place_here(key).await
     }
 
@@ -73,11 +89,11 @@ impl Backend {
         let backend = self.account();
         let first = conversation_of(self.account(), key);
         let partition = self.api.node().partition_of(first);
-        let found = self.state(move |state| {
-            let id = read::app::current(state, partition, first)?;
-            Ok(read::app::owned(state, (partition, id), backend)?.map(|row| Place { partition, id, row }))
-        });
-        found.await?.ok_or_else(|| no_conversation(key))
+        let found = match Place::read(self.api.node().state().cached(), partition, first, backend) {
+            Ok(found) => found,
+            Err(_) => self.state(move |state| Place::read(state, partition, first, backend)).await?,
+        };
+        found.ok_or_else(|| no_conversation(key))
     }
 
     /// Like [`Backend::place`], also for the conversations that users have created.
@@ -96,7 +112,7 @@ impl Backend {
     /// Returns the app's ids of accounts that a conversation names.
     pub(super) async fn people_among(&self, accounts: Vec<AccountId>) -> Result<People, ApiError> {
         // A user may be newer than the start of this request.
-        self.api.node().catch_up_directory().await?;
+        self.catch_up_directory().await?;
         self.directory(move |directory, backend| People::read(directory, backend, accounts)).await
     }
 

@@ -149,6 +149,9 @@ impl Backend {
     /// Returns the account for each id, or `None` if there is no such user.
     pub(super) async fn find_users(&self, field: &str, ids: &[String]) -> Result<Vec<Option<AccountId>>, ApiError> {
         ids.iter().try_for_each(|id| check_id(field, id))?;
+        if ids.is_empty() {
+            return Ok(Vec::new());
+        }
         let ids = ids.to_vec();
         let found = self.directory(move |rows, backend| {
             ids.iter().map(|id| Ok(rows.app_user(backend, id)?.map(|row| row.account))).collect()
@@ -320,7 +323,7 @@ pub(super) async fn suspend_user(backend: Backend, UserPath { id }: UserPath) ->
     responses((status = 200, description = "The user", body = User)))]
 pub(super) async fn restore_user(backend: Backend, UserPath { id }: UserPath) -> Result<Json<User>, ApiError> {
     let user = backend.user(&id).await?.account;
-    backend.api.node().catch_up_directory().await?;
+    backend.catch_up_directory().await?;
     if backend.directory(move |rows, _| ban::is_banned(rows, user)).await? {
         let why = "the operator has suspended or deleted this user; only `rove-server admin account restore` ends that";
         return Err(ApiError::new(ErrorCode::Forbidden, why));

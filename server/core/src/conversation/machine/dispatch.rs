@@ -1,11 +1,10 @@
 //! Unwraps a command, and calls the part that applies it.
 
-use rove_protocol::ids::AccountId;
+use rove_protocol::ids::{AccountId, ConversationId};
 use rove_protocol::registry::ErrorCode;
 
-use crate::apply_version::ApplyVersions;
+use crate::apply_version::{ApplyVersions, WITH_SAFE_DEFAULTS};
 use crate::command::{ConversationCommand, ConversationOutcome, Effect, FileCheck, Gate, Origin};
-use crate::conversation::ApplyError;
 use crate::conversation::app::AppGroups;
 use crate::conversation::encryption::{Commits, RosterNumbers, Rosters};
 use crate::conversation::erasure::Eraser;
@@ -15,6 +14,7 @@ use crate::conversation::posts::{PostTerms, Posts, Writers};
 use crate::conversation::records::Records;
 use crate::conversation::state::{Transaction, failed};
 use crate::conversation::unread::Unread;
+use crate::conversation::{ApplyError, ConversationRow};
 use crate::store::StateRead;
 
 /// Applies the commands of one entry. It lends each part only what that part needs.
@@ -106,6 +106,9 @@ impl<'t, 'a, S: StateRead> Applier<'t, 'a, S> {
             return Ok(outcome);
         }
         Ok(match command {
+            Command::Post { conversation, .. } if self.is_stale_for_backend(conversation)? => {
+                failed(ErrorCode::NotFound)
+            }
             Command::Post { conversation, actor, writer, post } => {
                 self.posts().post(conversation, actor, writer, &post, u64::MAX, check)?
             }
@@ -184,6 +187,13 @@ impl<'t, 'a, S: StateRead> Applier<'t, 'a, S> {
                 Records::new(self.tx).set_privacy(actor, presence, activity)?
             }
         })
+    }
+
+    /// Returns whether a backend posts to a conversation that it has deleted. Its key may stand for
+    /// another one now, so not even a repeat has an outcome here.
+    fn is_stale_for_backend(&mut self, id: ConversationId) -> Result<bool, ApplyError> {
+        let is_checked = self.creates_for.is_some() && self.tx.version() >= WITH_SAFE_DEFAULTS;
+        Ok(is_checked && self.tx.find_conversation(id)?.is_none_or(ConversationRow::is_deleted))
     }
 
     fn raise(&mut self, version: u16) -> Result<ConversationOutcome, ApplyError> {

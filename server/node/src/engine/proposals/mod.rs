@@ -18,7 +18,7 @@ use rove_core::cluster::placement::DIRECTORY;
 use rove_core::command::{ConversationCommand, ConversationOutcome, Envelope};
 use rove_core::directory::{DirectoryCommand, DirectoryOutcome};
 use rove_core::node::Event;
-use rove_protocol::ids::PartitionId;
+use rove_protocol::ids::{AccountId, PartitionId};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::oneshot;
 
@@ -42,6 +42,11 @@ pub trait LogCommand: Sync {
 
     /// Queues the command. See [`Node::propose_conversation`].
     fn queue(&self, node: &Node, partition: PartitionId) -> Result<oneshot::Receiver<Self::Outcome>, ProposeError>;
+
+    /// See [`DirectoryCommand::stops_keys_of`].
+    fn stopped_account(&self) -> Option<AccountId> {
+        None
+    }
 }
 
 impl LogCommand for ConversationCommand {
@@ -63,6 +68,10 @@ impl LogCommand for DirectoryCommand {
         Some(DIRECTORY)
     }
 
+    fn stopped_account(&self) -> Option<AccountId> {
+        self.stops_keys_of()
+    }
+
     fn queue(&self, node: &Node, partition: PartitionId) -> Result<oneshot::Receiver<Self::Outcome>, ProposeError> {
         if partition != DIRECTORY {
             return Err(ProposeError::UnknownPartition(partition));
@@ -77,7 +86,7 @@ impl LogCommand for DirectoryCommand {
 impl Node {
     /// Proposes a command of the directory or of one conversation, and returns its outcome. A
     /// revocation or suspension returns after every partition has applied its gate
-    /// (decision "Gates").
+    /// (decision "Gates"), and when no node accepts the API keys that it stops.
     pub async fn run<C: LogCommand>(&self, command: &C) -> Result<C::Outcome, CallError> {
         self.run_within(RUN_WITHIN, command).await
     }
@@ -85,7 +94,11 @@ impl Node {
     /// Like [`Node::run`], with another time limit.
     pub async fn run_within<C: LogCommand>(&self, limit: Duration, command: &C) -> Result<C::Outcome, CallError> {
         let partition = command.partition(self).ok_or(ProposeError::NoPartition)?;
-        self.propose_and_wait(partition, command, limit).await
+        let outcome = self.propose_and_wait(partition, command, limit).await?;
+        if let Some(account) = command.stopped_account() {
+            self.outlast_leases(account).await;
+        }
+        Ok(outcome)
     }
 
     /// Like [`Node::run`], for a command that may be about a whole partition.

@@ -188,7 +188,7 @@ impl World {
         }
         let mut map = MemberMap::founded(&stores(), 2);
         map.nodes.get_mut(&id).unwrap().rebuild = rebuild;
-        let runtime = ReplicaRuntime::start(1).unwrap();
+        let runtime = DedicatedRuntime::start("replicas", 1).unwrap();
         let opened = Opened::open(config).unwrap();
         let mut started = opened.start(&map, sinks, Arc::new(side), mail, runtime.handle()).unwrap();
         started.1.runtime = Some(runtime);

@@ -148,6 +148,7 @@ impl DirectoryWriter {
         let applied = entries.iter().take_while(|entry| entry.index <= self.directory.applied());
         let Some(last) = applied.last() else { return Ok(None) };
         self.shared.crash_points.passed(Point::DirectoryApplied);
+        self.shared.lease.count_change();
         self.shared.stats.directory_entries_applied.inc_by(entries.len() as u64);
         if effects.contains(&DirectoryEffect::HooksChanged) {
             self.load_hooks()?;
@@ -174,6 +175,7 @@ impl DirectoryWriter {
     /// nodes, so their effects are derived from the new state.
     fn install(&mut self, staged: StagedDirectory, install: &Install) -> Result<(), DirectoryError> {
         self.directory.install(staged, install)?;
+        self.shared.lease.count_change();
         self.count_revocation();
         self.sink.replaced();
         self.load_hooks()?;

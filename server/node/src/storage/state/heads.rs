@@ -14,7 +14,7 @@ use std::ops::Range;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use rove_core::conversation::{conversation_of_head_row, conversation_of_head_rows};
-use rove_core::store::{Op, StoreError, WriteBatch};
+use rove_core::store::{Op, StateRead, StoreError, WriteBatch};
 use rove_protocol::ids::ConversationId;
 
 /// Each conversation belongs to one slot, and displaces the one that is there. With 8,192, nine of
@@ -100,6 +100,21 @@ impl Slot {
         add(&mut self.rows);
         self.rows.clear_if_full();
     }
+}
+
+/// Has only the cached rows, and fails for all others.
+impl StateRead for Heads {
+    fn get(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
+        self.get(key, not_cached)
+    }
+
+    fn scan(&self, from: &[u8], to: &[u8], descending: bool, visit: Visit<'_>) -> Result<(), StoreError> {
+        if descending { not_cached() } else { self.scan((from, to), visit, |_| not_cached()) }
+    }
+}
+
+fn not_cached<T>() -> Result<T, StoreError> {
+    Err(StoreError::Unavailable("the row is not in memory".to_owned()))
 }
 
 /// The cache. Each method gets the access to the store as a function, and calls it without a lock.

@@ -112,6 +112,12 @@ impl StateDb {
         self.db.damage()
     }
 
+    /// Returns the rows of recently read conversations, members and writers. It never waits for the
+    /// disk: a read of any other row fails.
+    pub fn cached(&self) -> &impl StateRead {
+        &self.heads
+    }
+
     pub fn access_changes(&self) -> &AccessChanges {
         &self.access_changes
     }

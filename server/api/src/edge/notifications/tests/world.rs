@@ -22,7 +22,7 @@ use rove_protocol::ids::{AccountId, ConversationId, NodeId, PartitionId, PostNo,
 use rove_protocol::message::{Body as _, Post};
 use rove_protocol::registry::{ContentType, EventKind};
 use rove_server_node::engine::{
-    NoPeers, Node, NodeConfig, NodeRunner, Opened, PeerInbox, Peers, ProposeError, ReplicaRuntime, Sinks, inbox,
+    DedicatedRuntime, NoPeers, Node, NodeConfig, NodeRunner, Opened, PeerInbox, Peers, ProposeError, Sinks, inbox,
 };
 use rove_server_node::interconnect::{CallError, SnapshotError, SnapshotHeader, SnapshotSource};
 
@@ -92,7 +92,7 @@ struct Member {
     node: Node,
     hub: Arc<Hub>,
     _runner: NodeRunner,
-    _runtime: ReplicaRuntime,
+    _runtime: DedicatedRuntime,
     _dir: tempfile::TempDir,
 }
 
@@ -110,7 +110,7 @@ impl Member {
         let sinks = Sinks { effects: hub.clone(), ..Sinks::none() };
         let (inbox, mail) = inbox();
         let side = Arc::new(Side { me: id, net: Arc::clone(net) });
-        let runtime = ReplicaRuntime::start(1).unwrap();
+        let runtime = DedicatedRuntime::start("replicas", 1).unwrap();
         let (node, runner) = Opened::open(config).unwrap().start(map, sinks, side, mail, runtime.handle()).unwrap();
         // No reports are exchanged here, so the node cannot wait for the clocks of the others.
         node.clock().look(node.clock().wall_ms(), &Others { nodes: 1, ..Others::default() }, &[]);

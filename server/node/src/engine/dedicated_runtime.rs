@@ -1,9 +1,10 @@
-//! The tokio runtime of the replica thread. The transport between nodes runs on it as well.
+//! A tokio runtime with threads of its own: for the replicas, or for the sessions of one core.
 //!
-//! A peer's message is read, handled by its replica and answered on one thread. Each post needs
-//! several such messages. At low rates, most of their cost is waking a thread, and this way only
-//! one wakes. A large machine has further threads, which share the connections under load. Client
-//! sessions run on another runtime, so they cannot delay a heartbeat.
+//! The transport between nodes runs on that of the replicas. So a peer's message is read, handled
+//! by its replica and answered on one thread. Each post needs several such messages. At low rates,
+//! most of their cost is waking a thread, and this way only one wakes. A large machine has further
+//! threads, which share the connections under load. Client sessions run on other runtimes, so they
+//! cannot delay a heartbeat.
 
 use std::io;
 use std::thread::{self, JoinHandle};
@@ -14,25 +15,23 @@ use tokio::sync::oneshot;
 
 use super::error::StartError;
 
-const NAME: &str = "replicas";
-
 /// How long the end waits for other threads to drop their tasks, which takes milliseconds.
 const TASKS_END_WITHIN: Duration = Duration::from_secs(1);
 
 /// A tokio runtime with its own threads. Dropping it ends them and all tasks, so no task of the
 /// runtime may drop it.
 #[derive(Debug)]
-pub struct ReplicaRuntime {
+pub struct DedicatedRuntime {
     handle: Handle,
     /// Dropped to end the thread.
     running: Option<oneshot::Sender<()>>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl ReplicaRuntime {
-    pub fn start(threads: usize) -> Result<Self, StartError> {
-        let failed = |source: io::Error| StartError::Thread { name: NAME, source };
-        let name = format!("rove-{NAME}");
+impl DedicatedRuntime {
+    pub fn start(name: &'static str, threads: usize) -> Result<Self, StartError> {
+        let failed = |source: io::Error| StartError::Thread { name, source };
+        let name = format!("rove-{name}");
         let mut builder = if threads > 1 { Builder::new_multi_thread() } else { Builder::new_current_thread() };
         let runtime = builder.worker_threads(threads).thread_name(&name).enable_all().build().map_err(failed)?;
         let handle = runtime.handle().clone();
@@ -51,7 +50,7 @@ impl ReplicaRuntime {
     }
 }
 
-impl Drop for ReplicaRuntime {
+impl Drop for DedicatedRuntime {
     fn drop(&mut self) {
         self.running = None;
         if let Some(thread) = self.thread.take() {
