@@ -3,12 +3,12 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
+use rove_client_core::outbox::backoff_ms;
 use rove_kit::random::Random;
-use rove_protocol::backoff::Backoff;
 use rove_protocol::frame::RawFrame;
 use rove_protocol::ids::{PostNo, Seq};
 use rove_protocol::message::{Body as _, Closed, Message as _, Post, Posted, Refused};
-use rove_protocol::registry::FrameType;
+use rove_protocol::registry::{ErrorCode, FrameType};
 use rove_protocol::transport::SendStream as _;
 use tokio::time::sleep_until;
 
@@ -17,9 +17,6 @@ use super::pace::Pace;
 use super::session::{Conversation, Stream};
 use super::traffic::Traffic;
 use crate::{Histogram, Span, sample};
-
-/// The bounds of the random wait that the client core's outbox adds to the server's advice.
-const BACKOFF_MS: Backoff<u64> = Backoff::new(100, 10_000);
 
 /// The results of one writer.
 #[derive(Debug, Clone, Default)]
@@ -84,10 +81,9 @@ struct AppLike {
 }
 
 impl AppLike {
-    fn backoff_ms(&mut self) -> u64 {
+    fn backoff_ms(&mut self, code: ErrorCode) -> u64 {
         self.refusals += 1;
-        let half = BACKOFF_MS.delay(self.refusals) / 2;
-        half + self.random.number() % half
+        backoff_ms(code, self.refusals, self.random.number())
     }
 }
 
@@ -278,7 +274,7 @@ impl Poster {
                     app.traffic.count(|interval| interval.refused += 1);
                 }
                 if self.retry.is_none() {
-                    let backoff_ms = self.app.as_mut().map_or(0, AppLike::backoff_ms);
+                    let backoff_ms = self.app.as_mut().map_or(0, |app| app.backoff_ms(refused.code));
                     let pause = Duration::from_millis(u64::from(refused.retry_after_ms.max(1)) + backoff_ms);
                     self.retry = Some((refused.expected, Instant::now() + pause));
                 }
@@ -349,7 +345,6 @@ mod tests {
     use rove_protocol::frame::FrameDecoder;
     use rove_protocol::ids::{MessageId, Seq};
     use rove_protocol::limits;
-    use rove_protocol::registry::ErrorCode;
 
     use super::*;
     use crate::Schedule;

@@ -12,9 +12,22 @@ use super::{Change, Effects, Entry, InFlight, Outbox, Outcome};
 /// The shortest wait after a temporary refusal, in addition to the server's advice. It doubles with
 /// each refusal, up to the cap.
 const RETRY_BASE_MS: u64 = 100;
-/// 10 s: an overloaded server gets only a few retries a minute, and a user waits for seconds, not
-/// for minutes.
+/// 10 s: a server that cannot work gets only a few retries a minute, and a user waits for seconds,
+/// not for minutes.
 const RETRY_CAP_MS: u64 = 10_000;
+/// The cap after `Busy`. 1 s: the time that a full queue of the server lasts. With longer waits, the
+/// server would have room while the posts stay on their devices.
+const BUSY_CAP_MS: u64 = 1_000;
+/// The refusals in a row to which that cap applies: half a minute.
+const BUSY_REFUSALS: u32 = 32;
+
+/// Returns the wait after the last of these temporary refusals in a row, in addition to the server's
+/// advice. `random` is any uniformly distributed number.
+pub fn backoff_ms(code: ErrorCode, refusals: u32, random: u64) -> u64 {
+    let cap_ms = if code == ErrorCode::Busy && refusals <= BUSY_REFUSALS { BUSY_CAP_MS } else { RETRY_CAP_MS };
+    let half = Backoff::new(RETRY_BASE_MS, cap_ms).delay(refusals) / 2;
+    half + random % half
+}
 
 fn is_permanent(code: ErrorCode) -> bool {
     [
@@ -154,11 +167,10 @@ impl Outbox {
             }
             _ => {
                 let refusals = self.stream.as_mut().map_or(0, |stream| {
-                    stream.refusals = (stream.refusals + u32::from(!follows)).clamp(1, 16);
+                    stream.refusals = stream.refusals.saturating_add(u32::from(!follows)).max(1);
                     stream.refusals
                 });
-                let bound = Backoff::new(RETRY_BASE_MS, RETRY_CAP_MS).delay(refusals);
-                wait_ms = wait_ms.saturating_add(bound / 2 + random % (bound / 2));
+                wait_ms = wait_ms.saturating_add(backoff_ms(code, refusals, random));
             }
         }
         self.rewind(now_ms.saturating_add(wait_ms));

@@ -115,6 +115,7 @@ use rove_protocol::ids::{PostNo, PostTag, Seq, WriterId};
 use rove_protocol::limits;
 use rove_protocol::registry::ErrorCode;
 
+pub use answers::backoff_ms;
 pub(crate) use expiring::RefusedTimers;
 pub use item::{Change, Delivery, Draft, Effects, Item, LocalId, Outcome};
 pub use post_state::PostState;

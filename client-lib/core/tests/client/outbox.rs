@@ -331,6 +331,27 @@ fn posts_refused_in_one_flight_count_as_one_refusal() {
     assert_eq!(retry(10), retry(1));
 }
 
+#[test]
+fn a_busy_server_is_asked_again_within_a_second_unless_it_stays_busy() {
+    let longest_wait = |code, refusals| {
+        let mut outbox = restarted(&[], 0, 0);
+        let mut effects = Effects::default();
+        outbox.enqueue(name(1), hello(), 0, &mut effects).unwrap();
+        let mut now_ms = 0;
+        let waits = (0..refusals).map(|random| {
+            assert!(outbox.next_to_send(now_ms).is_some());
+            outbox.refused(&Refused { code, ..gap(1, 1) }, now_ms, random, &mut effects);
+            let before_ms = now_ms;
+            now_ms = outbox.retry_at_ms(now_ms).unwrap();
+            now_ms - before_ms
+        });
+        waits.max().unwrap()
+    };
+    assert!(longest_wait(ErrorCode::Busy, 30) <= 1_000);
+    assert!(longest_wait(ErrorCode::Busy, 40) >= 5_000, "a full disk can last for hours");
+    assert!(longest_wait(ErrorCode::Unavailable, 10) >= 5_000);
+}
+
 fn gap(post_no: u64, expected: u64) -> Refused {
     let post_no = PostNo(post_no);
     let expected = PostNo(expected);

@@ -8,6 +8,7 @@ use rove_protocol::message::{Body as _, Event, InboxLine};
 use rove_protocol::registry::EventKind;
 
 use crate::command::{ConversationOutcome, Effect};
+use crate::conversation::read::EventPrefix;
 
 /// The kind of a change. It decides how long the entry may wait. Later variants are more urgent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -69,7 +70,12 @@ impl Changes {
             match effect {
                 Effect::Event { conversation, message_id, body, .. } => {
                     let is_read = read.binary_search(message_id).is_ok();
-                    all.for_members(*conversation, *message_id, Change::of_event(body, is_read));
+                    // No post is more urgent than `Post`, so the rest of a burst is not decoded.
+                    let is_further_post =
+                        all.of_members.get(conversation).is_some_and(|(_, so_far)| *so_far >= Change::Post)
+                            && EventPrefix::of(body).is_ok_and(|event| event.kind.is_posted());
+                    let change = if is_further_post { Change::Post } else { Change::of_event(body, is_read) };
+                    all.for_members(*conversation, *message_id, change);
                 }
                 Effect::Shared { conversation, changed } => all.for_members(*conversation, *changed, Change::Shared),
                 // A removed account is no longer among the members, but must be notified too.
