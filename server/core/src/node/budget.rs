@@ -88,7 +88,7 @@ mod tests {
         let mut commands = 0;
         let mut rounds = 0;
         while now < start + Duration::from_secs(SECONDS) {
-            let taken = (0..).take_while(|count| f64::from(*count + 1) <= waiting).count();
+            let taken = (0..1_000).take_while(|count| f64::from(*count + 1) <= waiting).count();
             waiting %= 1.0;
             commands += taken as u64;
             rounds += u64::from(taken > 0);

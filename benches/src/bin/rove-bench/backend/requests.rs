@@ -47,7 +47,7 @@ pub(super) async fn measure(service: &Service, args: &Args, sent: Sent, report: 
         Sent::Pieces => "pieces",
     };
     Ok(report
-        .number(&format!("HTTP {what}/s"), &format!("http_{what}_per_second"), span.per_second(times.count()))
+        .number(format!("HTTP {what}/s"), &format!("http_{what}_per_second"), span.per_second(times.count()))
         .times("answered after", &format!("http_{what}_answered"), &times)
         .number("server CPU s per 100,000", &format!("http_{what}_cpu"), usage.cpu_per_100k(times.count())))
 }
