@@ -7,7 +7,7 @@ use axum::Json;
 use http::StatusCode;
 use rove_core::apply_version::WITH_SAFE_DEFAULTS;
 use rove_core::command::app::AppChange;
-use rove_core::command::{Actor, ConversationCommand, FileCheck, PostedOutcome};
+use rove_core::command::{Actor, ConversationCommand, ConversationOutcome, FileCheck, PostedOutcome};
 use rove_core::conversation::read;
 use rove_core::directory::Digest;
 use rove_core::directory::backends::Scope;
@@ -187,8 +187,10 @@ pub(super) async fn append(
     let command = command.allowed();
     let is_user = account != backend.account();
     let began = backend.api.post_arrived(account, conversation);
-    accepted(backend.api.run_post(conversation, &command, began).await?, |code| match code {
-        ErrorCode::NotFound | ErrorCode::Forbidden if is_user => ApiError::new(
+    let outcome = backend.api.run_post(conversation, &command, began).await?;
+    let is_deleted = outcome == ConversationOutcome::Failed(ErrorCode::NotFound);
+    accepted(outcome, |code| match code {
+        ErrorCode::NotFound | ErrorCode::Forbidden if is_user && !is_deleted => ApiError::new(
             ErrorCode::Forbidden,
             "as: the user may not post here; give it a role with that right, then use a new Idempotency-Key",
         ),
@@ -231,10 +233,9 @@ pub(super) async fn send_message(
     Ok((StatusCode::CREATED, Json(send(&backend, &key, &unique, request).await?)))
 }
 
-/// Returns whether a lagging replica can cause this error.
+/// Returns whether a lagging replica can cause this error, or may know the outcome of a repeat.
 fn may_be_stale(code: ErrorCode) -> bool {
-    use ErrorCode as Code;
-    matches!(code, Code::NotFound | Code::Forbidden | Code::InvalidArgument | Code::Revoked | Code::PostNoReused)
+    matches!(code, ErrorCode::NotFound | ErrorCode::InvalidArgument | ErrorCode::Revoked | ErrorCode::PostNoReused)
 }
 
 async fn send(backend: &Backend, key: &str, unique: &[u8], request: SendMessage) -> Result<MessageSent, ApiError> {
