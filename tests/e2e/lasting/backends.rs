@@ -37,8 +37,8 @@ async fn no_key_outlasts_the_answer_to_its_end_on_a_node_that_is_cut_off() {
             cluster.cut(other, LAGGING);
         }
         let key = (bot == "revoked").then_some(app.key.as_str());
-        let arguments: Vec<&str> = ["admin"].into_iter().chain(end.split(' ')).chain([bot]).chain(key).collect();
-        let (code, printed) = scene.command(1, &arguments);
+        let arguments: Vec<&str> = end.split(' ').chain([bot]).chain(key).collect();
+        let (code, _, printed) = block_in_place(|| cluster.node(1).admin(&arguments));
         assert_eq!(code, Some(0), "{printed}");
         assert_eq!(status().await, Some(503), "{bot}");
 

@@ -337,12 +337,13 @@ fn a_busy_server_is_asked_again_within_a_second_unless_it_stays_busy() {
         let mut outbox = restarted(&[], 0, 0);
         let mut effects = Effects::default();
         outbox.enqueue(name(1), hello(), 0, &mut effects).unwrap();
+        assert_eq!(sent(&mut outbox), [1]);
         let mut now_ms = 0;
         let waits = (0..refusals).map(|random| {
-            assert!(outbox.next_to_send(now_ms).is_some());
             outbox.refused(&Refused { code, ..gap(1, 1) }, now_ms, random, &mut effects);
             let before_ms = now_ms;
             now_ms = outbox.retry_at_ms(now_ms).unwrap();
+            assert!(outbox.next_to_send(now_ms).is_some());
             now_ms - before_ms
         });
         waits.max().unwrap()

@@ -21,8 +21,11 @@ const MOST_VOTERS: usize = 3;
 #[derive(Debug, Default)]
 pub(super) struct EarlyCommit {
     term: u64,
-    /// The highest index that the leader has announced.
+    /// The highest index that this replica has announced as the leader.
     announced: u64,
+    /// The highest index that another replica has announced. A former leader's own announcement
+    /// must not count: it is about the same disk.
+    heard: u64,
     /// The leader's answers that wait for its commit index: for followers, and for itself.
     responses: Vec<PeerMessage>,
     reads: Vec<(u64, u64)>,
@@ -89,16 +92,15 @@ impl Replica {
     /// Notes the announcement in a heartbeat of the present or a later term.
     pub(super) fn hear_sync(&mut self, heartbeat: &mut Message) {
         let early = self.early_commit.in_term(heartbeat.term);
-        early.announced = early.announced.max(std::mem::take(&mut heartbeat.log_term));
+        early.heard = early.heard.max(std::mem::take(&mut heartbeat.log_term));
     }
 
     /// Commits what this follower and its leader have both synced.
     pub(super) fn commit_early(&mut self) {
-        let is_announced = self.early_commit.term == self.raw.raft.term && !self.leads();
-        if is_announced && self.installing.is_none() {
+        if self.early_commit.term == self.raw.raft.term && self.installing.is_none() {
             let log = &mut self.raw.raft.raft_log;
             // Does nothing unless the entry is of this term. Only then is it the leader's entry.
-            log.maybe_commit(self.early_commit.announced.min(log.persisted), self.early_commit.term);
+            log.maybe_commit(self.early_commit.heard.min(log.persisted), self.early_commit.term);
         }
     }
 

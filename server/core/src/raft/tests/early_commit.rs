@@ -88,6 +88,17 @@ fn an_announcement_does_not_commit_the_entry_of_another_leader() {
 }
 
 #[test]
+fn a_leader_that_steps_down_commits_nothing_by_its_own_announcement() {
+    let (mut cluster, leader, _) = distant(3);
+    cluster.isolate(leader);
+    cluster.propose(leader, "lost").unwrap();
+    cluster.settle();
+    cluster.replica(leader).resign();
+    cluster.settle();
+    assert_eq!(cluster.values(leader), ["first"]);
+}
+
+#[test]
 fn a_read_covers_what_only_a_follower_has_committed() {
     let (mut cluster, leader, followers) = distant(3);
     let [early, slow] = followers[..] else { panic!("two followers") };
