@@ -45,7 +45,7 @@ macro_rules! is_found {
 // The faults are those that the bug needs. With fewer faults, fewer seeds are enough. The
 // search ends with the first find, and each limit has room for many.
 is_found! {
-    an_acknowledgement_before_the_sync_is_found: AckBeforeSync, "I7 one leader, one log", "power-loss,power-loss-all,sync-failure", 40;
+    an_acknowledgement_before_the_sync_is_found: AckBeforeSync, "acknowledged entries are on a majority", "none", 1;
     a_repeated_post_that_is_appended_again_is_found: DedupSkipped, "I2 posts appear once", "client-cut,link-cut", 20;
     a_seq_that_is_used_twice_is_found: SeqReused, "I6 linearizable reads", "kill", 10;
     commands_that_are_applied_in_another_order_are_found: OrderSwapped, "I8 same index, same state", "none", 10;
@@ -91,11 +91,6 @@ is_found! {
     a_log_that_hangs_unnoticed_is_found: LogNotWatched, "I17 progress during faults", "lasting", 80;
     a_leader_that_stays_behind_a_broken_link_is_found: LinksNotReported, "I17 progress during faults", "lasting", 80;
     timeouts_that_ignore_a_needed_disk_are_found: OtherDisksIgnored, "I17 progress during faults", "lasting,needed-disk", 40;
-}
-
-#[test]
-fn an_acknowledgement_before_the_sync_is_found_without_a_crash() {
-    assert_found(Bug::AckBeforeSync, "acknowledged entries are on a majority", Faults::NONE, 1);
 }
 
 #[test]

@@ -16,11 +16,12 @@ use bytes::Bytes;
 use rove_protocol::ids::{AccountId, ConversationId, DeviceId, MessageId, PostNo, Seq, WriterId};
 use rove_protocol::kinds::EventRelation;
 use rove_protocol::message::{Body as _, Event, Post};
-use rove_protocol::registry::ErrorCode;
+use rove_protocol::registry::{ErrorCode, EventKind};
 use rove_protocol::wire::varint_prefix;
 
 use super::Posts;
 use super::messages::{Extras, Messages};
+use crate::apply_version::WITH_SAFE_DEFAULTS;
 use crate::command::{Actor, ConversationOutcome, FileCheck, PostedOutcome, RefusedOutcome};
 use crate::conversation::erasure::Eraser;
 use crate::conversation::files::Files;
@@ -84,7 +85,18 @@ impl<S: StateRead> Posts<'_, '_, S> {
             return refused(no, ErrorCode::WriterTaken);
         }
         if no <= last {
-            return self.repeat(key, last, no, digest);
+            let found = self.writers.recorded(self.tx, key, last, no)?;
+            if found.digest == digest {
+                return self.repeat(conversation, last, no, found.recorded);
+            }
+            // Unless a post met its own cancellation, two copies of a store share this writer. The
+            // sender's later posts may be on their way with free numbers, and must not overtake.
+            let is_cancellation =
+                post.kind == EventKind::Void || matches!(found.recorded, Recorded::Refused(ErrorCode::Cancelled));
+            if !is_cancellation && fence == raised && self.tx.version() >= WITH_SAFE_DEFAULTS {
+                self.raise_fence(conversation, actor.account)?;
+            }
+            return refused(no, ErrorCode::PostNoReused);
         }
         if no > last.next() {
             return refused(no, ErrorCode::Gap);
@@ -162,18 +174,14 @@ impl<S: StateRead> Posts<'_, '_, S> {
     /// Returns the recorded outcome of a number that is used up.
     fn repeat(
         &mut self,
-        key: (ConversationId, WriterId),
+        conversation: ConversationId,
         last: PostNo,
         no: PostNo,
-        digest: Digest,
+        recorded: Recorded,
     ) -> Result<ConversationOutcome, ReadError> {
-        let found = self.writers.recorded(self.tx, key, last, no)?;
-        if found.digest != digest {
-            return Ok(refused(no, ErrorCode::PostNoReused, false, last.next()));
-        }
-        match found.recorded {
+        match recorded {
             Recorded::Posted(seq) => {
-                let event = read::EventPrefix::of(&self.tx.event(key.0, seq)?.body())?;
+                let event = read::EventPrefix::of(&self.tx.event(conversation, seq)?.body())?;
                 let message_id = event.message_id;
                 let time_ms = event.time_ms;
                 Ok(ConversationOutcome::Posted(PostedOutcome { post_no: no, seq, message_id, time_ms, read: false }))

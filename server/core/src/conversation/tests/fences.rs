@@ -2,6 +2,7 @@
 
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::Body as _;
+use rove_protocol::registry::ErrorCode;
 
 use super::support::*;
 use crate::command::{Actor, ConversationCommand, ConversationOutcome};
@@ -20,6 +21,19 @@ fn rove_6_3_9_a_post_with_an_old_fence_uses_up_no_number() {
     assert_eq!(world.run(post(id, alice(), 2, 0)), ConversationOutcome::Fenced(1));
     assert_eq!(posted(world.run(post(id, alice(), 1, 0))).seq, first, "a repeat gets its outcome");
     assert_eq!(posted(world.run(post(id, alice(), 2, 1))).seq, first.next());
+    assert_eq!(world.replay(1).1.state_hash(), world.machine.state_hash());
+}
+
+#[test]
+fn rove_6_4_2_no_post_of_a_copied_store_overtakes_one_whose_number_was_taken() {
+    let mut world = World::raised();
+    let id = world.direct(alice(), bob());
+    world.say(id, alice(), 1, "from the original");
+    world.say(id, alice(), 2, "from the original");
+    for no in [1, 2] {
+        assert_eq!(world.run(post(id, alice(), no, 0)), refusal(no, ErrorCode::PostNoReused, false, 3));
+    }
+    assert_eq!(world.run(post(id, alice(), 3, 0)), ConversationOutcome::Fenced(1));
     assert_eq!(world.replay(1).1.state_hash(), world.machine.state_hash());
 }
 
