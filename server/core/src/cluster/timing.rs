@@ -62,7 +62,8 @@ pub struct Timing {
     pub write_ticks: u32,
     /// Batches that a leader may have in flight, beyond those of a LAN.
     pub extra_batches: u64,
-    /// Whether a voter is so far away that it gains from an early commit.
+    /// True if the round trip to a voter is long. Leaders then announce their syncs, so that
+    /// followers can commit early.
     pub is_distant: bool,
 }
 

@@ -54,9 +54,9 @@ pub(super) struct Backend {
     handle: String,
     /// `None` if the audit log leaves the request out.
     trace: Option<Arc<Trace>>,
-    /// Whether the node has caught up with the directory since the request has arrived.
+    /// True once this request has made a linearizable read of the directory. One is enough.
     has_caught_up: Arc<AtomicBool>,
-    /// Whether reads may be stale. See [`Backend::guessing`].
+    /// True if this backend reads the local replicas, which may lag. See [`Backend::guessing`].
     pub(super) guesses: bool,
 }
 

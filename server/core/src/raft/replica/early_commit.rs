@@ -29,7 +29,7 @@ pub(super) struct EarlyCommit {
     /// The leader's answers that wait for its commit index: for followers, and for itself.
     responses: Vec<PeerMessage>,
     reads: Vec<(u64, u64)>,
-    /// Whether the replica was the leader at its last outputs, in any term.
+    /// True if this replica was the leader when it last produced outputs, even in an earlier term.
     has_led: bool,
 }
 
