@@ -2,7 +2,7 @@
 
 use rove_protocol::ids::{ConversationId, Seq};
 use rove_protocol::message::Body as _;
-use rove_protocol::registry::ErrorCode;
+use rove_protocol::registry::{ErrorCode, EventKind};
 
 use super::support::*;
 use crate::command::{Actor, ConversationCommand, ConversationOutcome};
@@ -35,6 +35,21 @@ fn rove_6_4_2_no_post_of_a_copied_store_overtakes_one_whose_number_was_taken() {
     }
     assert_eq!(world.run(post(id, alice(), 3, 0)), ConversationOutcome::Fenced(1));
     assert_eq!(world.replay(1).1.state_hash(), world.machine.state_hash());
+}
+
+#[test]
+fn a_post_that_meets_its_own_cancellation_raises_no_fence() {
+    let mut world = World::raised();
+    let id = world.direct(alice(), bob());
+    let cancel = |no| {
+        let post = about(no, EventKind::Void, 0).encode_body().into();
+        ConversationCommand::FencedPost { conversation: id, actor: alice(), writer: writer_of(alice()), post, fence: 0 }
+    };
+    world.run(post(id, alice(), 1, 0));
+    assert_eq!(world.run(cancel(1)), refusal(1, ErrorCode::PostNoReused, false, 2));
+    world.run(cancel(2));
+    assert_eq!(world.run(post(id, alice(), 2, 0)), refusal(2, ErrorCode::PostNoReused, false, 3));
+    assert_eq!(posted(world.run(post(id, alice(), 3, 0))).seq, Seq(3));
 }
 
 #[test]
