@@ -44,6 +44,8 @@ const DISTANT: Duration = Duration::from_millis(5);
 pub struct Delays {
     /// The round trip to each connected node.
     pub round_trips: BTreeMap<NodeId, Duration>,
+    /// The shortest recent round trip to each of them. A busy processor hardly lengthens it.
+    pub distances: BTreeMap<NodeId, Duration>,
     /// The longest recent time that any node has waited for a processor.
     pub pause: Duration,
     /// The time that a write of this node's log takes.
@@ -97,7 +99,7 @@ impl Delays {
             extra_ticks: ticks(self.extra(farthest)),
             write_ticks: ticks(writes),
             extra_batches: extra_batches.min(MOST_EXTRA_BATCHES),
-            is_distant: farthest >= DISTANT,
+            is_distant: self.distances.iter().any(|(node, distance)| voters.contains(node) && *distance >= DISTANT),
         }
     }
 
@@ -146,6 +148,18 @@ mod tests {
     #[test]
     fn the_timeout_follows_the_farthest_voter_and_the_batches_the_nearest() {
         assert_eq!(timing([30, 300, 0], 0), (750, 6));
+    }
+
+    #[test]
+    fn only_a_far_voter_is_distant_and_not_a_busy_one_or_a_learner() {
+        let is_distant = |node, distance_ms| {
+            let round_trips = [(NodeId(node), Duration::from_millis(30))].into();
+            let distances = [(NodeId(node), Duration::from_millis(distance_ms))].into();
+            Delays { round_trips, distances, ..Delays::default() }.timing(NodeId(1), VOTERS, TICK).is_distant
+        };
+        assert!(is_distant(2, 30));
+        assert!(!is_distant(2, 1));
+        assert!(!is_distant(4, 30));
     }
 
     #[test]

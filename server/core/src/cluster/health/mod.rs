@@ -114,7 +114,9 @@ impl Monitor {
         let latest = |node: &NodeId| Some((*node, self.links.get(node)?.latest()));
         let pause = others.values().map(|health| health.pause).fold(own.pause, Duration::max);
         let other_syncs = others.iter().map(|(node, health)| (*node, health.sync_time())).collect();
-        Delays { round_trips: own.links.keys().filter_map(latest).collect(), pause, sync: own.sync, other_syncs }
+        let round_trips = own.links.keys().filter_map(latest).collect();
+        let distances = own.links.iter().map(|(node, link)| (*node, link.round_trip)).collect();
+        Delays { round_trips, distances, pause, sync: own.sync, other_syncs }
     }
 }
 
