@@ -56,8 +56,8 @@ pub(super) struct Backend {
     trace: Option<Arc<Trace>>,
     /// True once this request has made a linearizable read of the directory. One is enough.
     has_caught_up: Arc<AtomicBool>,
-    /// True if this backend reads the local replicas, which may lag. See [`Backend::guessing`].
-    pub(super) guesses: bool,
+    /// True if this backend reads the local replicas, which may lag. See [`Backend::with_stale_reads`].
+    pub(super) allows_stale_reads: bool,
 }
 
 pub(super) async fn guard(
@@ -158,14 +158,14 @@ impl Backend {
             handle: owner.handle.clone(),
             trace: None,
             has_caught_up: Arc::default(),
-            guesses: false,
+            allows_stale_reads: false,
         })
     }
 
     /// Returns a backend that reads this node's replicas without catching up. It suits a command
     /// whose apply checks everything again. Its refusals may be wrong.
-    pub(super) fn guessing(&self) -> Self {
-        Self { guesses: true, ..self.clone() }
+    pub(super) fn with_stale_reads(&self) -> Self {
+        Self { allows_stale_reads: true, ..self.clone() }
     }
 
     pub(super) fn account(&self) -> AccountId {
@@ -213,7 +213,7 @@ impl Backend {
         &self,
         work: impl FnOnce(&dyn DirectoryRead, AccountId) -> Result<T, DirectoryError> + Send + 'static,
     ) -> Result<T, ApiError> {
-        if !self.guesses && !self.has_caught_up.load(Ordering::Relaxed) {
+        if !self.allows_stale_reads && !self.has_caught_up.load(Ordering::Relaxed) {
             self.catch_up_directory().await?;
         }
         let account = self.account();

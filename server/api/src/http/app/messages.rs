@@ -181,7 +181,7 @@ pub(super) async fn append(
     if let Some(check) = files {
         command = ConversationCommand::WithFiles { check, command: Box::new(command) };
     }
-    if backend.guesses {
+    if backend.allows_stale_reads {
         command = ConversationCommand::OfBackend { backend: backend.account(), command: Box::new(command) };
     }
     let command = command.allowed();
@@ -221,11 +221,11 @@ pub(super) async fn send_message(
 ) -> Result<(StatusCode, Json<MessageSent>), ApiError> {
     let unique = idempotency.map_or_else(|| rand::random::<[u8; 16]>().to_vec(), String::into_bytes);
     // The log checks the conversation and the author, but neither uploads nor mentioned users.
-    let may_guess = request.files.is_empty()
+    let may_read_stale = request.files.is_empty()
         && request.mentions.is_empty()
         && backend.api.node().apply_version() >= WITH_SAFE_DEFAULTS;
-    if may_guess {
-        match send(&backend.guessing(), &key, &unique, request.clone()).await {
+    if may_read_stale {
+        match send(&backend.with_stale_reads(), &key, &unique, request.clone()).await {
             Err(error) if may_be_stale(error.code()) => {}
             sent => return Ok((StatusCode::CREATED, Json(sent?))),
         }
@@ -258,7 +258,7 @@ async fn send(backend: &Backend, key: &str, unique: &[u8], request: SendMessage)
     };
     let sent = match posted.await {
         Ok(posted) => posted.into(),
-        Err(error) if backend.guesses => return Err(error),
+        Err(error) if backend.allows_stale_reads => return Err(error),
         // The log cannot answer a repeat if the author was suspended since, a mentioned user was
         // erased, or the bot has got a new device.
         Err(error) => {

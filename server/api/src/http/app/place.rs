@@ -78,7 +78,7 @@ impl Backend {
     pub(super) async fn place(&self, key: &str) -> Result<Place, ApiError> {
         check_id("key", key)?;
         let node = self.api.node();
-        if !self.guesses {
+        if !self.allows_stale_reads {
             node.catch_up(node.partition_of(conversation_of(self.account(), key))).await?;
         }
         self.place_here(key).await
