@@ -16,6 +16,8 @@ const SHORTEST: Duration = Duration::from_millis(1);
 const FULL_ROUND: u32 = 64;
 /// The percentage of the rate that must remain. The rest is the noise of one tick.
 const KEPT_PERCENT: u64 = 85;
+/// The same while a tick lasts. So a lone caller, who loses far more, waits only once.
+const LEAST_PERCENT: u128 = 33;
 /// Ticks with the wait, after which the rate without it is measured again: two seconds.
 const WAITING_TICKS: u32 = 40;
 /// Ticks without the wait. They double with each attempt that has lowered the rate.
@@ -31,21 +33,33 @@ pub struct RoundBudget {
     since: Duration,
     ticks: u32,
     commands: u64,
+    waited: Duration,
+    /// True if the waits have gathered so little that the next tick ends them.
+    has_failed: bool,
 }
 
 impl Default for RoundBudget {
     fn default() -> Self {
-        Self { free_rate: None, free_ticks: FREE_TICKS, since: Duration::ZERO, ticks: 0, commands: 0 }
+        Self::phase(None, FREE_TICKS, Duration::ZERO)
     }
 }
 
 impl RoundBudget {
+    fn phase(free_rate: Option<u64>, free_ticks: u32, since: Duration) -> Self {
+        Self { free_rate, free_ticks, since, ticks: 0, commands: 0, waited: Duration::ZERO, has_failed: false }
+    }
+
     /// Counts the commands of a round. Returns how long the next ones gather, if at all.
     pub fn take(&mut self, commands: usize) -> Option<Duration> {
         self.commands += commands as u64;
         let rate = u32::try_from(self.free_rate?).unwrap_or(u32::MAX);
         let wait = (Duration::from_secs(1) * FULL_ROUND / rate).min(LONGEST);
-        (commands > 0 && wait >= SHORTEST).then_some(wait)
+        self.has_failed |= 100 * u128::from(self.commands) < LEAST_PERCENT * (self.waited * rate).as_millis() / 1_000;
+        if self.has_failed || commands == 0 || wait < SHORTEST {
+            return None;
+        }
+        self.waited += wait;
+        Some(wait)
     }
 
     pub fn tick(&mut self, now: Duration) {
@@ -54,7 +68,7 @@ impl RoundBudget {
         let rate = self.commands * 1_000_000 / micros.max(1);
         match self.free_rate {
             None if self.ticks >= self.free_ticks => self.begin((rate >= BUSY).then_some(rate), now),
-            Some(free_rate) if 100 * rate < KEPT_PERCENT * free_rate => {
+            Some(free_rate) if self.has_failed || 100 * rate < KEPT_PERCENT * free_rate => {
                 self.free_ticks = (2 * self.free_ticks).min(MOST_FREE_TICKS);
                 self.begin(None, now);
             }
@@ -67,7 +81,7 @@ impl RoundBudget {
     }
 
     fn begin(&mut self, free_rate: Option<u64>, now: Duration) {
-        *self = Self { free_rate, free_ticks: self.free_ticks, since: now, ticks: 0, commands: 0 };
+        *self = Self::phase(free_rate, self.free_ticks, now);
     }
 }
 
@@ -121,6 +135,16 @@ mod tests {
             let (_, rounds) = run(&mut RoundBudget::default(), Duration::ZERO, at_rate(rate));
             assert!(rounds < 450, "{rounds} rounds at {rate}/s");
         }
+    }
+
+    #[test]
+    fn a_lone_caller_waits_once_for_each_attempt() {
+        let mut budget = RoundBudget::default();
+        for tick in 1..=FREE_TICKS {
+            assert!((0..100).all(|_| budget.take(1).is_none()));
+            budget.tick(tick * TICK);
+        }
+        assert_eq!((0..100).filter_map(|_| budget.take(1)).count(), 1);
     }
 
     #[test]
