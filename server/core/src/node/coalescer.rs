@@ -110,7 +110,7 @@ mod tests {
     fn message(kind: MessageType, context: &'static [u8]) -> PeerMessage {
         let mut message = Message { context: context.into(), ..Message::default() };
         message.set_msg_type(kind);
-        PeerMessage::decode(&message.write_to_bytes().unwrap()).unwrap()
+        PeerMessage::decode(&message.write_to_bytes().unwrap().into()).unwrap()
     }
 
     fn answer() -> PeerMessage {
@@ -120,7 +120,7 @@ mod tests {
     fn accepted(term: u64, index: u64, reject: bool) -> PeerMessage {
         let mut message = Message { term, index, reject, ..Message::default() };
         message.set_msg_type(MessageType::MsgAppendResponse);
-        PeerMessage::decode(&message.write_to_bytes().unwrap()).unwrap()
+        PeerMessage::decode(&message.write_to_bytes().unwrap().into()).unwrap()
     }
 
     fn beat(coalescer: &mut Coalescer) {
@@ -272,7 +272,11 @@ mod tests {
         for to in [3, (1 << 32) | 3] {
             let mut message = Message { to, ..Message::default() };
             message.set_msg_type(MessageType::MsgHeartbeat);
-            coalescer.add(OTHER, PartitionId(1), PeerMessage::decode(&message.write_to_bytes().unwrap()).unwrap());
+            coalescer.add(
+                OTHER,
+                PartitionId(1),
+                PeerMessage::decode(&message.write_to_bytes().unwrap().into()).unwrap(),
+            );
         }
         beat(&mut coalescer);
         assert_eq!(sent(&mut coalescer), [(OTHER, 2)]);

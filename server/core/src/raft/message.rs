@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use bytes::Bytes;
 use protobuf::Message as _;
 use raft::eraftpb::{ConfChangeV2, EntryType, Message, MessageType};
 
@@ -61,21 +62,40 @@ impl PeerMessage {
         is_snapshot.then(|| self.0.get_snapshot().get_metadata().index)
     }
 
-    /// Encodes the message for the network.
+    /// Returns the number of bytes that [`PeerMessage::put`] appends.
     ///
     /// # Errors
-    /// [`MessageError::TooLarge`] if the receiver would reject it.
-    pub fn encode(&self) -> Result<Vec<u8>, MessageError> {
-        let bytes = self.0.write_to_bytes().map_err(|error| MessageError::Malformed(error.to_string()))?;
-        if bytes.len() > MAX_ENCODED { Err(MessageError::TooLarge(bytes.len())) } else { Ok(bytes) }
+    /// [`MessageError::TooLarge`] if the receiver would reject them.
+    pub fn encoded_len(&self) -> Result<usize, MessageError> {
+        let length = self.0.compute_size() as usize;
+        if length > MAX_ENCODED { Err(MessageError::TooLarge(length)) } else { Ok(length) }
     }
 
-    pub fn decode(bytes: &[u8]) -> Result<Self, MessageError> {
+    /// Appends the message in its form for the network.
+    ///
+    /// # Panics
+    /// Never: the message has no required fields, and a vector is never full.
+    pub fn put(&self, out: &mut Vec<u8>) {
+        #[allow(clippy::expect_used, reason = "see above")]
+        self.0.write_to_vec(out).expect("protobuf writes to a vector");
+    }
+
+    /// # Errors
+    /// As [`PeerMessage::encoded_len`].
+    pub fn encode(&self) -> Result<Bytes, MessageError> {
+        let mut bytes = Vec::with_capacity(self.encoded_len()?);
+        self.put(&mut bytes);
+        Ok(bytes.into())
+    }
+
+    /// Decodes a message whose entries share the memory of `bytes`.
+    pub fn decode(bytes: &Bytes) -> Result<Self, MessageError> {
         if bytes.len() > MAX_ENCODED {
             return Err(MessageError::TooLarge(bytes.len()));
         }
-        let message = Message::parse_from_bytes(bytes).map_err(|error| MessageError::Malformed(error.to_string()))?;
-        Ok(Self(message))
+        Message::parse_from_carllerche_bytes(bytes)
+            .map(Self)
+            .map_err(|error| MessageError::Malformed(error.to_string()))
     }
 
     /// Checks everything that does not depend on the log.

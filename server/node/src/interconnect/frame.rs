@@ -58,7 +58,9 @@ pub(super) trait Body: Sized {
     fn to_frame(&self) -> Bytes {
         let mut body = Vec::new();
         self.put(&mut body);
-        frame(Self::TYPE, &body)
+        let mut frame = begin_frame(Self::TYPE, body.len());
+        frame.extend_from_slice(&body);
+        frame.into()
     }
 
     fn from_body(body: Bytes) -> Result<Self, FrameError> {
@@ -70,13 +72,13 @@ pub(super) trait Body: Sized {
     }
 }
 
-pub(super) fn frame(frame_type: FrameType, body: &[u8]) -> Bytes {
-    let length = varint_len(u64::from(frame_type.0)) + body.len();
-    let mut out = Vec::with_capacity(length + varint_len(length as u64));
-    put_varint(&mut out, length as u64);
+/// Returns the length and the type of a frame, with room for its body. Some bytes are spare:
+/// protobuf would double a vector that it has filled.
+fn begin_frame(frame_type: FrameType, body_bytes: usize) -> Vec<u8> {
+    let mut out = Vec::with_capacity(registry::FRAME_OVERHEAD + body_bytes);
+    put_varint(&mut out, (varint_len(u64::from(frame_type.0)) + body_bytes) as u64);
     frame_type.0.put(&mut out);
-    out.extend_from_slice(body);
-    out.into()
+    out
 }
 
 bodies! {
@@ -168,32 +170,44 @@ pub(super) fn raft_frames<'a, E>(
     limit: usize,
     mut send: impl FnMut(Bytes) -> Result<(), E>,
 ) -> Result<u64, E> {
-    let mut body = Vec::new();
+    let mut gathered = Vec::new();
+    let mut body_bytes = 0;
     let mut left_out = 0;
     // The type takes one byte.
     let room = limit - varint_len(u64::from(FrameType::RAFT.0));
     for (partition, message) in messages {
-        let Ok(bytes) = message.encode() else {
+        let Ok(encoded) = message.encoded_len() else {
             left_out += 1;
             continue;
         };
-        let length = varint_len(u64::from(partition.0)) + varint_len(bytes.len() as u64) + bytes.len();
+        let length = varint_len(u64::from(partition.0)) + varint_len(encoded as u64) + encoded;
         if length > room {
             left_out += 1;
             continue;
         }
-        if body.len() + length > room {
-            send(frame(FrameType::RAFT, &body))?;
-            body.clear();
+        if body_bytes + length > room {
+            send(raft_frame(&gathered, body_bytes))?;
+            gathered.clear();
+            body_bytes = 0;
         }
-        partition.put(&mut body);
-        put_varint(&mut body, bytes.len() as u64);
-        body.extend_from_slice(&bytes);
+        gathered.push((*partition, encoded, message));
+        body_bytes += length;
     }
-    if !body.is_empty() {
-        send(frame(FrameType::RAFT, &body))?;
+    if !gathered.is_empty() {
+        send(raft_frame(&gathered, body_bytes))?;
     }
     Ok(left_out)
+}
+
+/// Encodes messages of known lengths straight into their frame, so that each entry is copied once.
+fn raft_frame(messages: &[(PartitionId, usize, &PeerMessage)], body_bytes: usize) -> Bytes {
+    let mut out = begin_frame(FrameType::RAFT, body_bytes);
+    for (partition, encoded, message) in messages {
+        partition.put(&mut out);
+        put_varint(&mut out, *encoded as u64);
+        message.put(&mut out);
+    }
+    out.into()
 }
 
 /// Decodes the body of a frame from [`raft_frames`]: pairs of partition and message, up to its end.

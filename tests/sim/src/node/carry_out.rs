@@ -73,7 +73,7 @@ impl Running {
             Do::SendRaft { to, messages } => {
                 for (partition, _) in &messages { self.leaderships.sent(*partition); }
                 let encode = |(partition, message): (PartitionId, PeerMessage)| {
-                    message.encode().map(|message| (partition, message.into())).map_err(|error| error.to_string())
+                    message.encode().map(|message| (partition, message)).map_err(|error| error.to_string())
                 };
                 let mail = messages.into_iter().map(encode).collect::<Result<_, _>>()?;
                 context.actions.push(Action::Raft(to, mail));

@@ -241,7 +241,7 @@ impl Running {
             self.notify_core(Event::SnapshotSent { partition, to, ok: false });
             return Ok(());
         };
-        let message: Bytes = message.encode()?.into();
+        let message = message.encode()?;
         let directory = (partition == DIRECTORY).then(|| Box::new(self.directory.clone()));
         let mut rows = rows_of(&self.store, partition)?;
         if is_thin {

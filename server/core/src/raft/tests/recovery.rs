@@ -249,8 +249,8 @@ fn a_peers_bad_message_is_dropped() {
     let mut other = message(MessageType::MsgHeartbeat, 1);
     other.to = 3;
     assert_eq!(step(&mut replica, other), MessageError::NotForUs { to: 3 });
-    assert!(matches!(PeerMessage::decode(&[0xff; 9]), Err(MessageError::Malformed(_))));
-    assert!(matches!(PeerMessage::decode(&vec![0; 4 << 20]), Err(MessageError::TooLarge(_))));
+    assert!(matches!(PeerMessage::decode(&vec![0xff; 9].into()), Err(MessageError::Malformed(_))));
+    assert!(matches!(PeerMessage::decode(&vec![0; 4 << 20].into()), Err(MessageError::TooLarge(_))));
 }
 
 #[test]

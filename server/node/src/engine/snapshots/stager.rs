@@ -141,7 +141,7 @@ impl Stager {
         let Some((&VERSION, message)) = header.meta.split_first() else {
             return Err("the snapshot has an unknown version".to_owned());
         };
-        let message = PeerMessage::decode(message).map_err(|error| error.to_string())?;
+        let message = PeerMessage::decode(&header.meta.slice_ref(message)).map_err(|error| error.to_string())?;
         if node_of(message.from()) != from {
             return Err("the Raft message of the snapshot is from another node".to_owned());
         }

@@ -284,7 +284,7 @@ fn message(from: u64, to: u64, term: u64, entries: usize) -> PeerMessage {
         entry.data = vec![7; entries].into();
         message.mut_entries().push(entry);
     }
-    PeerMessage::decode(&message.write_to_bytes().unwrap()).unwrap()
+    PeerMessage::decode(&message.write_to_bytes().unwrap().into()).unwrap()
 }
 
 fn forward(first: u64) -> Forward {
