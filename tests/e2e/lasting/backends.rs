@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use serde_json::{Value, json};
+use tokio::runtime::Handle;
 use tokio::task::block_in_place;
 
 use super::scene::Scene;
@@ -47,6 +48,29 @@ async fn no_key_outlasts_the_answer_to_its_end_on_a_node_that_is_cut_off() {
         }
         scene.all_become_ready().await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_key_outlasts_the_answer_that_it_is_revoked_already() {
+    let Some(scene) = start().await else { return };
+    let cluster = &scene.cluster;
+    let app = block_in_place(|| App::create(cluster.node(1), "rides"));
+    app.must(cluster.node(LAGGING), "GET users", Value::Null).await;
+    for other in [1, 2] {
+        cluster.cut(other, LAGGING);
+    }
+    let leader = cluster.node(1);
+    let revoke = || leader.admin(&["bot", "key", "revoke", "rides", &app.key]);
+    let runtime = Handle::current();
+    let answer = block_in_place(|| {
+        std::thread::scope(|threads| {
+            let first = threads.spawn(revoke);
+            while !first.is_finished() && runtime.block_on(app.call(leader, "GET users", Value::Null)).0 == 200 {}
+            revoke();
+            runtime.block_on(app.send(cluster.node(LAGGING), "POST conversations/ride/messages", None, Bytes::new()))
+        })
+    });
+    assert_eq!(answer.map(|(status, _)| status), Some(503));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -187,6 +187,8 @@ async fn revoke(
 ) -> Result<StatusCode, Response> {
     let backend = find(&api, &handle).await?;
     let Some(row) = keys_of(&api, backend).await?.into_iter().find(|row| row.id().eq_ignore_ascii_case(&id)) else {
+        // Another command may have revoked it a moment ago.
+        api.node().outlast_leases(backend).await;
         let unknown = format!("{handle} has no such key; see `rove-server admin bot key list {handle}`");
         return Err(failure(StatusCode::NOT_FOUND, unknown));
     };

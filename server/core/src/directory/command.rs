@@ -115,7 +115,7 @@ pub enum DirectoryCommand {
     /// Revokes a device permanently. The outcome is one of:
     ///
     /// - [`DirectoryOutcome::Gated`]: the device is revoked.
-    /// - [`DirectoryOutcome::Done`]: it was revoked before.
+    /// - [`DirectoryOutcome::Done`]: it was revoked before, and all partitions know that.
     /// - [`ErrorCode::NotFound`]: the actor's account has no such device.
     /// - [`ErrorCode::Revoked`]: the actor itself is revoked or suspended.
     RevokeDevice {
@@ -301,6 +301,19 @@ pub enum DirectoryCommand {
 }
 
 impl DirectoryCommand {
+    /// Returns whether the command blocks or unblocks an account or its devices.
+    pub(super) fn decides_access(&self) -> bool {
+        matches!(
+            self,
+            Self::RevokeDevice { .. }
+                | Self::SuspendAccount { .. }
+                | Self::BanAccount { .. }
+                | Self::RestoreAccount { .. }
+                | Self::DeleteAccount { .. }
+                | Self::Backend { change: BackendChange::LogOut { .. }, .. }
+        )
+    }
+
     /// Returns the apply version that must be in force before the command enters the log. A node
     /// without this version cannot decode the command, and would halt the directory.
     pub fn needs_version(&self) -> u16 {

@@ -125,7 +125,7 @@ impl DirectoryMachine {
             for envelope in &batch.commands {
                 let command = DirectoryCommand::decode(&envelope.command)
                     .map_err(|source| DirectoryError::Entry { index, source })?;
-                let outcome = step.run(command)?;
+                let outcome = step.outcome(command)?;
                 if envelope.origin.ticket != 0 {
                     step.effects.push(DirectoryEffect::Answer { origin: envelope.origin, outcome });
                 }
@@ -154,6 +154,16 @@ struct Step<'a, T: DirectoryTx + ?Sized> {
 }
 
 impl<T: DirectoryTx + ?Sized> Step<'_, T> {
+    /// Runs a command. If it decides who may post, its caller waits until all partitions follow the
+    /// decision, also if the command is a repeat, or its gate is not its last step.
+    fn outcome(&mut self, command: DirectoryCommand) -> Result<DirectoryOutcome, DirectoryError> {
+        let decides_access = command.decides_access();
+        match self.run(command)? {
+            DirectoryOutcome::Done if decides_access => self.after_gate(self.meta.last_gate),
+            outcome => Ok(outcome),
+        }
+    }
+
     fn run(&mut self, command: DirectoryCommand) -> Result<DirectoryOutcome, DirectoryError> {
         match command {
             DirectoryCommand::SignUp { handle, name, password_hash, device, idempotency } => {
@@ -392,6 +402,12 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
         self.tx.put_outbox(&OutboxRow { number, gate })?;
         self.effects.push(DirectoryEffect::OutboxGrew);
         Ok(DirectoryOutcome::Gated { number })
+    }
+
+    /// Returns the outcome for a caller that has to wait for an earlier gate.
+    fn after_gate(&self, number: u64) -> Result<DirectoryOutcome, DirectoryError> {
+        let is_pending = super::keys::is_pending(&self.tx, number)?;
+        Ok(if is_pending { DirectoryOutcome::Gated { number } } else { DirectoryOutcome::Done })
     }
 
     /// Returns the next number of an account, a device, a token family or a gate.

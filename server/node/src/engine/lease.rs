@@ -46,7 +46,7 @@ impl Node {
     }
 
     /// Waits until no node accepts the keys of an account by a lease from before this call.
-    pub(super) async fn outlast_leases(&self, account: AccountId) {
+    pub async fn outlast_leases(&self, account: AccountId) {
         if self.0.shared.members.is_alone() {
             return;
         }

@@ -11,7 +11,6 @@ use rove_protocol::registry::ErrorCode;
 use super::Step;
 use crate::apply_version::WITH_ENCRYPTION;
 use crate::command::{Actor, Gate};
-use crate::directory::keys::is_pending;
 use crate::directory::{
     DirectoryError, DirectoryOutcome, DirectoryRead, DirectoryTx, IdentityKeyRow, LeafRow, NewKeys,
 };
@@ -58,11 +57,6 @@ impl<T: DirectoryTx + ?Sized> Step<'_, T> {
             return self.after_gate(gate);
         }
         self.announce_leaves(IdentityKeyRow { account, key: keys.identity, gate })
-    }
-
-    /// Returns the outcome for a caller that has to wait for an earlier gate.
-    fn after_gate(&self, number: u64) -> Result<DirectoryOutcome, DirectoryError> {
-        Ok(if is_pending(&self.tx, number)? { DirectoryOutcome::Gated { number } } else { DirectoryOutcome::Done })
     }
 
     fn announce_leaves(&mut self, identity: IdentityKeyRow) -> Result<DirectoryOutcome, DirectoryError> {

@@ -257,7 +257,7 @@ fn revoking_a_device_ends_its_tokens_and_creates_a_gate() {
     assert_eq!(world.effects[..2], [DirectoryEffect::DeviceRevoked(laptop), DirectoryEffect::OutboxGrew]);
     assert!(!world.has_access("laptop access"));
     assert_eq!(world.rows.outbox(9).unwrap()[0].gate, Gate::DeviceRevoked(laptop));
-    assert_eq!(world.run(&revoke), DirectoryOutcome::Done, "it is revoked already");
+    assert_eq!(world.run(&revoke), DirectoryOutcome::Gated { number: 1 }, "a repeat waits for the same gate");
     assert_eq!(world.rotate("laptop refresh", "x"), UNAUTHENTICATED);
     let as_laptop = Actor { account: ALICE, device: laptop };
     let outcome = world.run(&DirectoryCommand::RevokeDevice { actor: as_laptop, device: PHONE });

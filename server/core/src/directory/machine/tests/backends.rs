@@ -46,6 +46,38 @@ fn only_the_first_back_end_gets_the_account_of_an_identity() {
 }
 
 #[test]
+fn no_decision_on_access_is_answered_before_all_partitions_follow_it() {
+    for has_device in [false, true] {
+        let mut world = World::new();
+        let backend = world.backend("rides");
+        let account = world.put(backend);
+        if has_device {
+            world.add_code(account, "a", CodePurpose::LogIn);
+            world.use_code("a", "one");
+        }
+        let log_out = DirectoryCommand::Backend { backend, change: BackendChange::LogOut { user: account } };
+        let decisions = [
+            DirectoryCommand::SuspendAccount { account },
+            DirectoryCommand::RestoreAccount { account },
+            DirectoryCommand::BanAccount { account },
+            DirectoryCommand::RestoreAccount { account },
+            DirectoryCommand::DeleteAccount { account, owner: None, erase_at_ms: NEVER_MS },
+        ];
+        for command in has_device.then_some(&log_out).into_iter().chain(&decisions) {
+            let outcomes = [world.run(command), world.run(command)];
+            let number = world.rows.outbox(9).unwrap().last().unwrap().number;
+            assert_eq!(
+                outcomes,
+                [DirectoryOutcome::Gated { number }, DirectoryOutcome::Gated { number }],
+                "{command:?}"
+            );
+            world.run(&DirectoryCommand::GateDone { number });
+            assert_eq!(world.run(command), DirectoryOutcome::Done, "{command:?}");
+        }
+    }
+}
+
+#[test]
 fn rove_7_18_1_a_token_of_a_back_end_adds_one_device() {
     let mut world = World::new();
     let backend = world.backend("rides");
