@@ -154,8 +154,8 @@ struct Step<'a, T: DirectoryTx + ?Sized> {
 }
 
 impl<T: DirectoryTx + ?Sized> Step<'_, T> {
-    /// Runs a command. If it decides who may post, its caller waits until all partitions follow the
-    /// decision, also if the command is a repeat, or its gate is not its last step.
+    /// Runs a command. If it blocks or unblocks someone, the caller waits for all pending gates: one
+    /// of them may come from an earlier attempt, or from an earlier step of this command.
     fn outcome(&mut self, command: DirectoryCommand) -> Result<DirectoryOutcome, DirectoryError> {
         let decides_access = command.decides_access();
         match self.run(command)? {

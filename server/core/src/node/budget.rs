@@ -16,7 +16,8 @@ const SHORTEST: Duration = Duration::from_millis(1);
 const FULL_ROUND: u32 = 64;
 /// The percentage of the rate that must remain. The rest is the noise of one tick.
 const KEPT_PERCENT: u64 = 85;
-/// The same while a tick lasts. So a lone caller, who loses far more, waits only once.
+/// Below this percentage of the rate, the waits end before the next tick. So a lone caller is
+/// delayed once or twice, and not for a whole tick.
 const LEAST_PERCENT: u128 = 33;
 /// Ticks with the wait, after which the rate without it is measured again: two seconds.
 const WAITING_TICKS: u32 = 40;

@@ -76,10 +76,12 @@ impl PeerMessage {
     /// # Panics
     /// Never: the message has no required fields, and a vector is never full.
     pub fn put(&self, out: &mut Vec<u8>) {
-        #[allow(clippy::expect_used, reason = "see above")]
+        #[allow(clippy::expect_used, reason = "no field is required, and a growing vector is never full")]
         self.0.write_to_vec(out).expect("protobuf writes to a vector");
     }
 
+    /// Encodes the message for the network.
+    ///
     /// # Errors
     /// As [`PeerMessage::encoded_len`].
     pub fn encode(&self) -> Result<Bytes, MessageError> {
