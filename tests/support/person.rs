@@ -93,10 +93,8 @@ impl Session {
 
     /// Creates a group. `number` distinguishes the groups of one creator.
     pub async fn group(&mut self, number: u16, title: &str, members: &[AccountId]) -> ConversationId {
-        let mut nonce = [0; 16];
-        nonce[..2].copy_from_slice(&number.to_be_bytes());
         let members = members.iter().map(|account| MemberChange { account: *account, role: Role::Member }).collect();
-        let create = CreateGroup { nonce, title: title.to_owned(), members };
+        let create = CreateGroup { nonce: nonce(number), title: title.to_owned(), members };
         let response = self.request(RpcMethod::CreateGroup, create.encode_body()).await;
         assert_eq!(response.code, ErrorCode::None, "a group");
         ConversationInfo::decode_body(response.body).expect("a conversation").conversation
@@ -205,6 +203,13 @@ impl Session {
         let (stream, _) = self.conversation(id).await;
         stream.write(Mark { delivered: seq, read: seq }.to_frame()).await;
     }
+}
+
+/// Returns the nonce of the group with this number. It determines the group's id.
+pub fn nonce(number: u16) -> [u8; 16] {
+    let mut nonce = [0; 16];
+    nonce[..2].copy_from_slice(&number.to_be_bytes());
+    nonce
 }
 
 /// Returns the details of a notification, which a device reads with its reader token.

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use rove_protocol::ids::{ConversationId, Seq};
+use rove_core::cluster::placement::ShardMap;
+use rove_protocol::ids::{ConversationId, PartitionId, Seq};
 use rove_protocol::limits::CONVERSATION_STREAMS;
 use rove_push_fakes::{Fault, Http, WebPush, Webhook};
-use rove_tests::person::{Person, Session, notification};
+use rove_tests::person::{Person, nonce, notification};
 use rove_tests::{Cluster, Server, answered, until};
 use serde_json::{Value, json};
 
@@ -14,6 +15,13 @@ use super::world::{config, status};
 /// More pushes than a node sends to one host at once. The first ones occupy all slots, and later
 /// ones wait in the queue.
 const FIRST: u64 = 20;
+
+/// The most pushes that a node queues for a host that has held a request for 10 s. Further ones
+/// wait at the leader.
+const SLOW_HOST_QUEUE: u64 = 512;
+
+/// The default number of partitions.
+const PARTITIONS: u16 = 6;
 
 /// Waits until each node leads a partition.
 async fn spread(cluster: &Cluster) {
@@ -46,6 +54,7 @@ fn queued(cluster: &Cluster) -> u64 {
 /// with `members` other members, who are all offline, and one of them has read everything. That
 /// member must not get a push.
 async fn a_leader_dies(members: u64, groups: u16) {
+    assert!(members > FIRST);
     let dir = tempfile::tempdir().unwrap();
     let hook = Webhook::start(Http::Any).await;
     let mut cluster = Cluster::start_with(dir.path(), 3, &config(dir.path(), "", &[hook.section(dir.path())]));
@@ -63,31 +72,34 @@ async fn a_leader_dies(members: u64, groups: u16) {
     let mut at_alice = alice.connect(cluster.node(1)).await;
 
     // The member who reads gets none of the first pushes, so none of hers has started when she
-    // reads.
-    hook.server.hold();
-    let mut wanted: BTreeMap<(String, String), u64> = BTreeMap::new();
-    let mut number = 0;
-    let post = async |at_alice: &mut Session, number: u16, from: usize| -> ConversationId {
-        let id = at_alice.group(number, "", &accounts[from..]).await;
-        at_alice.say(id, "are you there?", &[]).await;
-        at_alice.close(id);
-        id
-    };
-    while cluster.ids().any(|node| count(cluster.node(node), "webhook", "queued") < FIRST) {
-        number += 1;
-        let id = post(&mut at_alice, number, 1).await;
-        wanted.extend((1..members).map(|member| ((member.to_string(), id.to_string()), 0)));
-        until("the first pushes", async || queued(&cluster) >= wanted.len() as u64).await;
+    // reads. One group in each partition gives them to every leader.
+    let shards = ShardMap::even(PARTITIONS);
+    let mut first = Vec::new();
+    for partition in (1..=PARTITIONS).map(PartitionId) {
+        let is_in_partition =
+            |number: &u16| shards.of_conversation(ConversationId::group(alice.account(), nonce(*number))) == partition;
+        let number = (groups..u16::MAX).find(is_in_partition).unwrap();
+        first.push(at_alice.group(number, "", &accounts[1..]).await);
     }
     let mut read = Vec::new();
-    for _ in 0..groups {
-        number += 1;
-        let id = post(&mut at_alice, number, 0).await;
-        wanted.extend((1..members).map(|member| ((member.to_string(), id.to_string()), 0)));
-        read.push(id);
+    for number in 0..groups {
+        read.push(at_alice.group(number, "", &accounts).await);
     }
-    let all = wanted.len() + read.len();
-    until("all pushes being queued", async || queued(&cluster) >= all as u64).await;
+
+    hook.server.hold();
+    let mut wanted: BTreeMap<(String, String), u64> = BTreeMap::new();
+    let mut post_in = async |ids: &[ConversationId]| {
+        for id in ids {
+            at_alice.say(*id, "are you there?", &[]).await;
+            at_alice.close(*id);
+            wanted.extend((1..members).map(|member| ((member.to_string(), id.to_string()), 0)));
+        }
+        wanted.len() as u64
+    };
+    let early = post_in(&first).await;
+    until("the first pushes", async || queued(&cluster) >= early).await;
+    let all = post_in(&read).await + u64::from(groups);
+    until("the later pushes", async || queued(&cluster) >= all.min(SLOW_HOST_QUEUE)).await;
     let (reader, token) = &people[0];
     let mut at_reader = Vec::new();
     for some in read.chunks(CONVERSATION_STREAMS) {
