@@ -20,9 +20,6 @@ const FIRST: u64 = 20;
 /// wait at the leader.
 const SLOW_HOST_QUEUE: u64 = 512;
 
-/// The default number of partitions.
-const PARTITIONS: u16 = 6;
-
 /// Waits until each node leads a partition.
 async fn spread(cluster: &Cluster) {
     let leads = |status: &Value, node: u64| {
@@ -31,6 +28,11 @@ async fn spread(cluster: &Cluster) {
         partitions.iter().skip(1).any(|partition| partition["leader"] == node)
     };
     cluster.status_until(1, "leaders being balanced", |status| cluster.ids().all(|node| leads(status, node))).await;
+}
+
+fn shards(cluster: &Cluster) -> ShardMap {
+    let with_directory = cluster.status(1)["partitions"].as_array().unwrap().len();
+    ShardMap::even(u16::try_from(with_directory - 1).unwrap())
 }
 
 /// Returns the sum of the terms of all partitions. It increases with each election.
@@ -73,9 +75,9 @@ async fn a_leader_dies(members: u64, groups: u16) {
 
     // The member who reads gets none of the first pushes, so none of hers has started when she
     // reads. One group in each partition gives them to every leader.
-    let shards = ShardMap::even(PARTITIONS);
+    let shards = shards(&cluster);
     let mut first = Vec::new();
-    for partition in (1..=PARTITIONS).map(PartitionId) {
+    for partition in (1..=shards.partitions()).map(PartitionId) {
         let is_in_partition =
             |number: &u16| shards.of_conversation(ConversationId::group(alice.account(), nonce(*number))) == partition;
         let number = (groups..u16::MAX).find(is_in_partition).unwrap();
